@@ -24,7 +24,24 @@ export const WORKER_COMMANDS: readonly Command[] = [
     summary: 'run a program in several worker processes that share its ports',
     details: `It stays in the foreground, and restarts workers that crash. The program must call open or join.
 SIGTERM, SIGINT and SIGHUP stop all workers gracefully, and a second Ctrl-C kills them. For release
-folders, start it in the symbolic link to the current release, with the data outside the releases.`,
+folders, start it in the symbolic link to the current release, with the data outside the releases.
+Under systemd, Docker and sudo, the path of the command or of FILE must lead through that link. An
+absolute FILE keeps the link in process.argv[1], as under node. The start fails with exit code 1 if a
+worker crashes three times in a row before all have listened or run for --min-uptime.
+
+--strict-ports makes every lost port a fault: a closed one, a failed listen in a worker with no port
+and no jobs, and in a reload, a changed or random port. To close a port on purpose, close it before
+ready(), or open it afterwards. A release that changes its ports must call ready(). If the workers
+have different ports, a reload demands only their number, and those that they share.
+
+--hang-timeout takes a debugger's breakpoint for a hang. Until a process has joined, and listens, takes
+jobs or calls ready(), it may block for --ready-timeout. Only with this flag does a reload fail if a
+new process hangs after it has taken over.
+
+--drain-timeout is for queue jobs, cron runs, singletons and held locks, and not for requests or
+cleanup. It postpones --stop-timeout and the timeouts of gracefulShutdown, the NestJS module and drain,
+but no timer of your own. A session of join needs resume: true or gracefulShutdown. The flag does not
+apply when the whole service stops, nor to the new process of a reload that fails or is overtaken.`,
     options: {
       workers: { value: 'N', help: 'number of processes (one for each available core)' },
       dir: { value: 'DIR', help: 'data directory, which the program gets in VIVARIUM_DIR' },
@@ -34,7 +51,7 @@ folders, start it in the symbolic link to the current release, with the data out
         help: 'env file that each new process reads; use it for --env-file',
       },
       'wait-ready': { help: "a process is ready only after ready() or process.send('ready')" },
-      'strict-ports': { help: 'a worker that loses any port is sick, and fails a reload' },
+      'strict-ports': { help: 'a lost port makes a worker sick, and fails a reload (see above)' },
       'drain-timeout': {
         value: 'TIME',
         help: 'extra time for the jobs of a replaced or surplus worker (0)',
@@ -65,7 +82,20 @@ folders, start it in the symbolic link to the current release, with the data out
     details: `Each old process stops when its replacement is ready and has run for --min-uptime. The command
 waits for all, and fails with the error of a new process that crashes. It needs permission to write
 to the data directory. If the command is interrupted, the reload goes on. Work that an old process
-had to cut off is named on standard error, and in cutOff with --json; the exit code is still 0.`,
+had to cut off is named on standard error, and in cutOff with --json; the exit code is still 0.
+Only requests to shared ports and to the servers of gracefulShutdown are counted. Of a process that is
+killed or has closed its channel, the command can only say what it may have cut off.
+
+Without ready(), a new process needs as many ports as the old one. The reload waits 10 s for each
+former port, consumer, schedule and singleton. It then goes on, and at its end names those that no
+worker has any more. If the program has background work, it waits for --min-uptime once more at its
+end, when the singletons have moved. It waits up to --ready-timeout for a program that is starting.
+
+A new process may open a new directory only after the former data. If the former process was only a
+client, it may do so first, except in the default directory, or if an environment variable with its
+connect string is gone. A directory that is opened after the start is not checked, so give it an
+absolute path. A move from or to a server causes a warning, and needs a restart if --dir or
+VIVARIUM_DIR was set. A changed VIVARIUM_DIR causes a warning, because only the next start uses it.`,
     options: CHANGE,
     positionals: [0, 0],
     run: async (flags, _positionals, output) =>
@@ -90,10 +120,18 @@ number lasts until vivarium start ends. Work that is cut off is named, as by rel
 the longest delay of the event loop in the last 10 s, or the length of a block that still lasts.
 RESTARTS does not count reloads. A hung worker is replaced only with --hang-timeout.
 
-The exit code is 1 if a worker is sick: it has been blocked or without a leader for 10 s, has closed
-its channel, or its last port without taking jobs, is not ready after a crash or --ready-timeout,
-was restarted with other data or three times in five minutes, or has exceeded --max-memory. With
-vivarium start --strict-ports, any lost port counts. It is 3 while no program has started.`,
+The lines below the table, and offers with --json, name each worker's ports and sockets, and up to 100
+of its consumers, schedules, singletons and shards. Ports with exclusive or reusePort are not seen.
+
+The exit code is 1 if a worker is sick: it has been blocked or without a leader for 10 s, is not ready
+after a crash or --ready-timeout, was restarted with other data or three times in five minutes, or has
+exceeded --max-memory. A worker is also sick if it has closed its channel and so its ports, or if it
+takes no jobs and has closed its last port, unless another worker has taken that port over. A port
+counts once a client has connected, after 10 s, if it was open at ready(), or if the former process
+had it. With vivarium start --strict-ports, every port counts at once, and so does a closed channel.
+
+The exit code is 3 while no program has started. Before its first open, a program is found only if
+its directory is in use, and vivarium start knows it from --dir, --dotenv or its environment.`,
     options: CONTROL,
     positionals: [0, 0],
     run: async (flags, _positionals, output) =>

@@ -86,6 +86,17 @@ export class FormerData {
   }
 }
 
+/**
+ * True if a move has certainly led to other data than the other workers have. A server whose data
+ * was restored has a new id for all of them, and two connect strings without an id prove nothing.
+ */
+export function hasOtherData({ former, opened }: TrackedProcess): boolean {
+  const mayBeSame = (a: OpenedData, b: OpenedData): boolean =>
+    a.place === b.place ||
+    (isServer(a) && isServer(b) && (a.id === undefined || b.id === undefined))
+  return opened.some((data) => !former.some((old) => mayBeSame(data, old)))
+}
+
 function isServer({ variables }: OpenedData): boolean {
   return variables !== undefined
 }

@@ -17,10 +17,7 @@ import type { ChildProcess } from 'node:child_process'
 import cluster from 'node:cluster'
 import { CLUSTER, portOf, trackPorts } from './shared-ports.js'
 import type { ClusterMessage, Port, PortEvents } from './shared-ports.js'
-
-interface Connection {
-  close?(): void
-}
+import type { Connection } from './shared-sockets.js'
 
 interface Handoff {
   readonly connection: Connection | undefined
@@ -39,8 +36,11 @@ export function trackHandoffs(child: ChildProcess, events: PortEvents): void {
   const send = child.send.bind(child)
   child.send = (...args: unknown[]): boolean => {
     const [message, connection] = args as [ClusterMessage | undefined, Connection | undefined]
-    if (message?.cmd === CLUSTER && message.act === 'newconn')
-      unanswered.set(message.seq, { connection, port: portOf(message.key) })
+    if (message?.cmd === CLUSTER && message.act === 'newconn') {
+      const port = portOf(message.key)
+      unanswered.set(message.seq, { connection, port })
+      if (port?.name !== undefined) events.onConnection(port.name)
+    }
     return Reflect.apply(send, undefined, args) as boolean
   }
   child.on('internalMessage', ({ cmd, ack, accepted }: ClusterMessage) => {

@@ -11,7 +11,7 @@ import { fileURLToPath } from 'node:url'
 import { WORKER_VARIABLE } from '../shell/directory/memory-use.js'
 import { ownFile } from '../shell/thread/own-file.js'
 import { ClusterProcess } from './cluster-process.js'
-import { FormerData } from './former-data.js'
+import { FormerData, hasOtherData } from './former-data.js'
 import { trackHandoffs } from './handoffs.js'
 import { SERVICE_VARIABLE } from './messages.js'
 import type { ServiceState } from './messages.js'
@@ -60,11 +60,7 @@ export class Launcher {
       if (objection !== undefined) return events.onObjection(objection)
       openedCount = directories.length
       const warning = this.#formerData.onOpened(tracked, data)
-      // A server whose data was restored has a new id, and all workers use that data.
-      const isElsewhere = data.some(
-        ({ place }) => !tracked.former.some((old) => old.place === place),
-      )
-      if (warning !== undefined) events[isElsewhere ? 'onMove' : 'onWarning'](warning)
+      if (warning !== undefined) events[hasOtherData(tracked) ? 'onMove' : 'onWarning'](warning)
       events.onReport(report)
     }
     const onExit: ProcessEvents['onExit'] = (death) => {

@@ -22,7 +22,7 @@ export function realPlaceOf(path: string): string {
   return join(realPathOf(dirname(path)), basename(path))
 }
 
-/** The second name of a shared socket (shared-sockets.ts). */
+/** The second name that a primary of 0.8.0 gives to a shared socket. */
 export function hiddenLinkOf(path: string): string {
   return join(dirname(path), `.${basename(path)}.vivarium`)
 }

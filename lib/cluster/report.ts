@@ -46,6 +46,10 @@ export interface Report {
   readonly listensBeforeReady?: number | undefined
   /** True once the program has background work, such as a queue's worker, and its loop has run. */
   readonly takesJobs?: boolean | undefined
+  /** The names of its consumers, schedules, singletons and shards. Workers up to 0.8.0 lack it. */
+  readonly work?: readonly string[] | undefined
+  /** The state of its client's session, if it has one and no replica. */
+  readonly clientState?: string | undefined
   /** The data that the program has opened, in that order. Workers up to 0.7.0 report none. */
   readonly data?: readonly OpenedData[] | undefined
   /** Why the process has refused to found an ensemble. */

@@ -2,12 +2,13 @@
  * The ports on which the workers listen through the primary. Node has no API for this, so this file
  * reads the messages of node:cluster. If their form changes, it knows no ports.
  */
-import type { ChildProcess } from 'node:child_process'
+import type { ChildProcess, SendHandle } from 'node:child_process'
 import { getSystemErrorName } from 'node:util'
 import { SOCKET_PATH_BYTES_MAX } from '../core/base/limits.js'
 import { HAS_UNIX_SOCKETS } from '../shell/platform/system.js'
 import { realPlaceOf } from './release-links.js'
 import { isSocketReachable, listenAtSocket, releaseSocket } from './shared-sockets.js'
+import type { Connection } from './shared-sockets.js'
 import type { ProcessEvents } from './supervisor/machine.js'
 
 export const CLUSTER = 'NODE_CLUSTER'
@@ -30,7 +31,7 @@ export interface ClusterMessage {
   readonly writableAll?: unknown
 }
 
-export type PortEvents = Pick<ProcessEvents, 'onListenError' | 'onWarning'>
+export type PortEvents = Pick<ProcessEvents, 'onConnection' | 'onListenError' | 'onWarning'>
 
 /** One listening socket. Node closes it when the last worker leaves. */
 export interface Port {
@@ -47,6 +48,9 @@ export interface Port {
 
 /** The open ports by their keys. Like node:cluster's own table, it is one for the process. */
 const ports = new Map<unknown, Port>()
+/** What to do with a worker's answer to each message of `forward`. */
+const forwarded = new WeakMap<ChildProcess, Map<unknown, (isAccepted: boolean) => void>>()
+let forwardCount = 0
 
 /** Call it with each new worker's process. */
 export function trackPorts(child: ChildProcess, events: PortEvents): void {
@@ -66,7 +70,11 @@ export function trackPorts(child: ChildProcess, events: PortEvents): void {
     message.address = path
     askedPaths.set(message, asked)
     // Node would never remove a worker that has exited meanwhile.
-    listenAtSocket(path, () => child.connected && pass())
+    listenAtSocket(
+      path,
+      () => child.connected && pass(),
+      (connection) => forward(path, connection),
+    )
     return true
   }
   child.send = (...args: unknown[]): boolean => {
@@ -81,12 +89,31 @@ export function trackPorts(child: ChildProcess, events: PortEvents): void {
     }
     return Reflect.apply(send, undefined, args) as boolean
   }
-  child.on('internalMessage', ({ cmd, act, key }: ClusterMessage) => {
-    if (cmd === CLUSTER && act === 'close') leave(key, child)
+  const onAnswers = new Map<unknown, (isAccepted: boolean) => void>()
+  forwarded.set(child, onAnswers)
+  child.on('internalMessage', ({ cmd, act, key, ack, accepted }: ClusterMessage) => {
+    if (cmd !== CLUSTER) return
+    if (act === 'close') leave(key, child)
+    onAnswers.get(ack)?.(accepted === true)
+    onAnswers.delete(ack)
   })
   child.once('disconnect', () => {
     for (const key of ports.keys()) leave(key, child)
   })
+}
+
+/** Passes a connection to the workers of a socket in turn, with the message of node:cluster. */
+function forward(path: string, connection: Connection): void {
+  const [key, port] = [...ports].find(([, each]) => each.path === path) ?? []
+  const workers = [...(port?.workers ?? [])].filter(({ connected }) => connected)
+  const child = workers[++forwardCount % workers.length]
+  if (child === undefined) return connection.close?.()
+  // Node's own messages have numbers.
+  const seq = `forwarded ${forwardCount}`
+  forwarded
+    .get(child)
+    ?.set(seq, (isAccepted) => (isAccepted ? connection.close?.() : forward(path, connection)))
+  child.send({ cmd: CLUSTER, act: 'newconn', key, seq }, connection as SendHandle, () => undefined)
 }
 
 export function portOf(key: unknown): Port | undefined {

@@ -2,20 +2,27 @@
  * Keeps the files of the Unix sockets on which the workers listen.
  *
  * The primary of node:cluster binds a path once, for the first worker. Most programs delete the
- * file before `listen`, so each later worker would cut the service off. A second hard link keeps
- * the socket, so that its name can be put back, with its mode and owner.
+ * file before `listen`, so each later worker would cut the service off. If the file is gone, the
+ * primary binds the path again, and passes those connections to the workers itself. It creates no
+ * other file, because a program may list the directory.
  */
-import { existsSync, lstatSync } from 'node:fs'
+import { chmodSync, chownSync, lstatSync } from 'node:fs'
 import type { Stats } from 'node:fs'
+import { createServer } from 'node:net'
+import type { Server } from 'node:net'
 import { ignore, ignoring } from '../app/api/ignored-errors.js'
-import { warnOnce } from '../app/api/warning.js'
-import { reasonOf } from '../core/base/kind.js'
-import { linkSync, rmSync } from '../shell/platform/files.js'
 import { clearInterval, setInterval } from '../shell/time/real-time.js'
 import { clearSocketPath } from '../shell/transport/socket-file.js'
 import { hiddenLinkOf } from './release-links.js'
 
 const CHECK_MS = 100
+
+/** Node's handle of an accepted connection. */
+export interface Connection {
+  close?(): void
+}
+
+type Forward = (connection: Connection) => void
 
 /** By path. Like node:cluster's own table, it is one for the process. */
 const held = new Map<string, HeldSocket>()
@@ -23,64 +30,70 @@ let queue: Promise<unknown> = Promise.resolve()
 
 class HeldSocket {
   readonly #path: string
-  readonly #link: string
-  readonly #own: Stats
+  readonly #forward: Forward
   readonly #timer = setInterval(() => this.restore(), CHECK_MS).unref()
+  /** The file as it was last seen, because a program may change its mode and owner. */
+  #own: Stats
+  #substitute: Server | undefined
 
-  constructor(path: string, own: Stats) {
+  constructor(path: string, own: Stats, forward: Forward) {
     this.#path = path
-    this.#link = hiddenLinkOf(path)
     this.#own = own
-    try {
-      rmSync(this.#link, { force: true })
-      linkSync(path, this.#link)
-    } catch (error) {
-      warnOnce(
-        `the socket ${path} cannot be put back if a worker deletes it, so the program must not do that: ${reasonOf(error)}`,
-      )
-    }
+    this.#forward = forward
   }
 
-  /** Returns false if the path does not lead to the socket. Another file is never replaced. */
+  /** Returns false if the path does not lead to the workers. Another file is never replaced. */
   restore(): boolean {
-    try {
-      if (!existsSync(this.#path) && this.#isAt(this.#link)) linkSync(this.#link, this.#path)
-    } catch (error) {
-      ignore(error, 'put a socket back', 'EEXIST', 'ENOENT')
-    }
-    return this.#isAt(this.#path)
+    const found = statOf(this.#path) ?? this.#bindAgain()
+    const isOwn = found?.ino === this.#own.ino && found.dev === this.#own.dev
+    if (isOwn) this.#own = found
+    return isOwn
   }
 
-  /** Node deletes the socket's own name. */
+  /** Node deletes the file. */
   release(): void {
     clearInterval(this.#timer)
-    try {
-      if (this.#isAt(this.#link)) rmSync(this.#link)
-    } catch (error) {
-      ignore(error, 'delete the link to a socket', 'ENOENT')
-    }
+    this.#substitute?.close()
   }
 
-  #isAt(path: string): boolean {
-    const found = statOf(path)
-    return found?.ino === this.#own.ino && found.dev === this.#own.dev
+  #bindAgain(): Stats | undefined {
+    this.#substitute?.close()
+    const server = createServer().on('error', ignoring('put a socket back', 'EADDRINUSE', 'EACCES'))
+    // In the primary, Node binds at once.
+    const handle: unknown = Reflect.get(server.listen(this.#path).unref(), '_handle')
+    this.#substitute = handle ? server : undefined
+    if (!handle) return undefined
+    Reflect.set(handle, 'onconnection', (errno: number, connection: Connection) => {
+      if (errno === 0) this.#forward(connection)
+    })
+    try {
+      chmodSync(this.#path, this.#own.mode)
+      chownSync(this.#path, this.#own.uid, this.#own.gid)
+    } catch (error) {
+      ignore(error, 'restore the mode and owner of a socket', 'ENOENT', 'EPERM')
+    }
+    this.#own = statOf(this.#path) ?? this.#own
+    return this.#own
   }
 }
 
 /**
  * Calls `listen`, which passes a worker's request on to node:cluster. Before that, it puts a
  * deleted file back, or deletes one that a killed process has left.
+ *
+ * @param forward Gets the connections of a socket that was put back.
  */
-export function listenAtSocket(path: string, listen: () => void): void {
+export function listenAtSocket(path: string, listen: () => void, forward: Forward): void {
   queue = queue.then(async () => {
     held.get(path)?.restore()
     // The worker gets Node's own error if the path is in use.
-    if (!held.has(path)) await clearSocketPath(path).catch(ignoring('clear the path of a socket'))
+    for (const each of held.has(path) ? [] : [path, hiddenLinkOf(path)])
+      await clearSocketPath(each).catch(ignoring('clear the path of a socket'))
     const wasFree = statOf(path) === undefined
     listen()
     // Node binds at once, so no worker has learned of the socket yet.
     const bound = wasFree && !held.has(path) ? statOf(path) : undefined
-    if (bound?.isSocket() === true) held.set(path, new HeldSocket(path, bound))
+    if (bound?.isSocket() === true) held.set(path, new HeldSocket(path, bound, forward))
   })
 }
 

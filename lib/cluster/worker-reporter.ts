@@ -13,6 +13,9 @@ import type { Coordinator } from '../app/session/coordinator.js'
 
 /** The exception's text must fit into the channel's buffer, because the process exits next. */
 const EXCEPTION_UNITS_MAX = 4000
+/** The names of the background work are in the same message. */
+const WORK_NAMES_MAX = 100
+const NAME_UNITS_MAX = 300
 
 /** The message of `vivarium:client`: `open` has made this process a client. */
 export interface ClientMessage {
@@ -105,13 +108,15 @@ export class WorkerReporter {
     this.#sessions = this.#sessions.filter(({ state }) => state !== 'closed' && state !== 'failed')
     const newest = this.#sessions.at(-1)
     this.#clients = this.#clients.filter(({ endReason }) => endReason === undefined)
-    if (this.#own.takesJobs !== true && [...this.#sessions, ...this.#clients].some(awaitsWork))
+    const all = [...this.#sessions, ...this.#clients]
+    if (this.#own.takesJobs !== true && all.some(awaitsWork))
       this.#own = { ...this.#own, takesJobs: true }
+    const clientState = this.#clients.at(-1)?.state
     const report =
       newest === undefined
-        ? { ...NO_REPLICA, inSync: this.#clients.at(-1)?.state === 'connected' }
+        ? { ...NO_REPLICA, inSync: clientState === 'connected', clientState }
         : reportOf(newest.replica.status())
-    const message = messageOf({ ...report, ...this.#own })
+    const message = messageOf({ ...report, ...this.#own, work: workOf(all) })
     const text = JSON.stringify(message)
     if (text === this.#reported || !process.connected) return
     this.#reported = text
@@ -130,6 +135,16 @@ function variablesWith(text: string): string[] {
     const isRelated = isPart || value.includes(text)
     return isRelated && name !== SERVICE_VARIABLE ? name : []
   })
+}
+
+/** Returns `undefined` without a session, or with one of an older version of this package. */
+function workOf(sessions: readonly Coordinator[]): string[] | undefined {
+  const lists = [...new Set(sessions.map(({ jobs }) => jobs?.all))].map(
+    (all): string[] | undefined => all?.permanentNames,
+  )
+  if (lists.length === 0 || lists.includes(undefined)) return undefined
+  const names = [...new Set(lists.flatMap((list) => list ?? []))].sort()
+  return names.slice(0, WORK_NAMES_MAX).map((name) => name.slice(0, NAME_UNITS_MAX))
 }
 
 /** A session of an older version of this package may lack these properties. */

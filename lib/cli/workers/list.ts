@@ -53,8 +53,24 @@ export function listWorkers(flags: Flags, output: Output): Promise<ExitCode> {
 function textOf(rows: readonly Row[]): string {
   const cells = rows.map((row) => Object.values(COLUMNS).map((cell) => cell(row) ?? '-'))
   // Two processes that overlap have one history.
-  const remarks = [...new Set(rows.flatMap(remarksOn))].map((line) => `${escaped(line)}\n`).join('')
+  const remarks = [...new Set([...offerLines(rows), ...rows.flatMap(remarksOn)])]
+    .map((line) => `${escaped(line)}\n`)
+    .join('')
   return table(Object.keys(COLUMNS), cells) + (remarks && `\n${remarks}`)
+}
+
+/** Workers that offer the same share a line. */
+function offerLines(rows: readonly Row[]): string[] {
+  const numbers = new Map<string, Set<number>>()
+  for (const { name, worker, offers } of rows) {
+    if (offers === undefined) continue
+    const text = `of ${name}: ${offers.join(', ') || 'no port and no background work'}`
+    numbers.set(text, (numbers.get(text) ?? new Set<number>()).add(worker))
+  }
+  return Array.from(
+    numbers,
+    ([text, set]) => `${set.size === 1 ? 'worker' : 'workers'} ${[...set].join(', ')} ${text}`,
+  )
 }
 
 function remarksOn({ name, worker, problem, lastRestart: last }: Row): string[] {

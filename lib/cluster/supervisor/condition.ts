@@ -1,12 +1,16 @@
 /**
  * Decides whether a process is starting, serving or broken, and why. A start, a reload, a scaling
  * and `vivarium workers` all ask `conditionOf`. docs/internals/workers.md has its table.
+ *
+ * Only an observed fault, or what the user has demanded by a flag or by `ready()`, may fail a
+ * command. A guess may only delay it, or cause a message.
  */
 import type { CheckedWorkers } from '../options.js'
 import type { Report } from '../report.js'
+import { among, without } from './offers.js'
 import type { Offers } from './offers.js'
 
-/** The process serves if all three are `undefined`. */
+/** The process serves if the first three are `undefined`. */
 export interface Condition {
   /** Why it is still starting. */
   readonly missing: string | undefined
@@ -14,6 +18,8 @@ export interface Condition {
   readonly awaited: string | undefined
   /** Why it is broken. It is not restarted for that. */
   readonly fault: string | undefined
+  /** What the operator should know, although the program may have meant it. */
+  readonly doubt: string | undefined
 }
 
 export interface Observed {
@@ -34,6 +40,8 @@ export interface Demand {
 
 export interface Expected {
   readonly demand?: Demand | undefined
+  /** The ports that `--strict-ports` demands of a process before it takes over. */
+  readonly ports?: readonly string[] | undefined
   /** What the process has closed, and no other one has taken over. */
   readonly lost?: readonly string[]
   /** What the former process has offered, and this one has had little time for. */
@@ -49,48 +57,71 @@ export function conditionOf(observed: Observed, expected: Expected, flags: Flags
     missing: missingOf(observed, expected, flags),
     awaited: observed.report.serves === true ? undefined : expected.pending?.[0],
     fault: faultOf(observed, expected, flags),
+    doubt: isOnlyDisconnected(observed.offers, flags)
+      ? 'has closed its channel to the primary, which can no longer tell whether it works'
+      : undefined,
   }
 }
 
-function missingOf(observed: Observed, { demand }: Expected, flags: Flags): string | undefined {
-  const { report, offers, serves } = observed
-  if (!report.inSync && report.replica === 0)
-    return 'its program has not called open or join, or that call waits'
-  if (!report.inSync) return 'its replica is not in sync'
-  if (flags.waitsForReady && !offers.hasAnnounced)
-    return "it has not called ready() or process.send('ready'), which --wait-ready requires"
-  if (flags.waitsForReady || (demand === undefined && (serves || observed.isExcused)))
-    return undefined
-  if (demand !== undefined && (!demand.serves || report.serves === true)) return undefined
-  if (demand === undefined || !serves)
-    return (
-      offers.failed ??
-      'it does not listen on a port as the former process did, and has not called ready()'
-    )
+function missingOf(observed: Observed, expected: Expected, flags: Flags): string | undefined {
+  const { report, offers } = observed
+  if (!report.inSync) return unsyncedOf(report)
+  if (flags.waitsForReady) {
+    return offers.hasAnnounced
+      ? undefined
+      : "it has not called ready() or process.send('ready'), which --wait-ready requires"
+  }
+  const lack =
+    report.serves === true && observed.serves ? undefined : lackOf(observed, expected, flags)
+  return lack && (offers.failed ?? lack)
+}
+
+function unsyncedOf({ replica, clientState, data }: Report): string {
+  if (replica !== 0) return 'its replica is not in sync'
+  if (clientState !== undefined) return `the session of its client is ${clientState}`
+  if (data !== undefined) return 'its session has ended'
+  return 'its program has not called open or join, or that call waits'
+}
+
+function lackOf(
+  { offers, serves, isExcused }: Observed,
+  { demand, ports = [] }: Expected,
+  { hasStrictPorts }: Flags,
+): string | undefined {
+  if (!serves && (demand?.serves ?? !isExcused))
+    return 'it does not listen on a port and has not called ready(), unlike the former process'
+  if (demand?.serves !== true) return undefined
   if (offers.portCount < demand.portCount)
-    return (
-      offers.failed ??
-      `it listens on ${offers.portCount} of the ${demand.portCount} ports of the former process, and has not called ready()`
-    )
-  if (offers.open.length >= demand.fixedCount) return undefined
-  return (
-    offers.failed ??
-    'it listens on a random port instead of a fixed one: is a variable such as PORT missing?'
-  )
+    return `it listens on ${offers.portCount} of the ${demand.portCount} ports of the former process, and has not called ready()`
+  if (offers.open.length < demand.fixedCount)
+    return 'it listens on a random port instead of a fixed one: is a variable such as PORT missing?'
+  const others = hasStrictPorts && !offers.hasAnnounced ? without(ports, offers.open) : []
+  if (others.length === 0) return undefined
+  return `it does not listen on ${others.join(' and ')}, which --strict-ports requires. If that is on purpose, call ready()`
+}
+
+/** A process without a port can do its work without the channel. */
+function isOnlyDisconnected({ child, expected }: Offers, { hasStrictPorts }: Flags): boolean {
+  return child?.isConnected === false && expected.length === 0 && !hasStrictPorts
 }
 
 function faultOf(
   { report, offers }: Observed,
   { lost = [], formerCount }: Expected,
-  { hasStrictPorts }: Flags,
+  flags: Flags,
 ): string | undefined {
-  if (offers.child?.isConnected === false) return 'it has closed its channel to the primary'
+  const { hasStrictPorts } = flags
+  if (offers.child?.isConnected === false && !isOnlyDisconnected(offers, flags))
+    return 'it has closed its channel to the primary'
   // A process that has other work may close a port on purpose.
   const isIdle = offers.child?.portCount === 0 && report.takesJobs !== true
   if (lost.length > 0 && (hasStrictPorts || isIdle)) {
+    const closed = among(lost, offers.kept).join(' and ')
+    if (closed === '')
+      return `it does not listen on ${lost.join(' and ')}, unlike the former process`
     return formerCount === undefined
-      ? `it no longer listens on ${lost.join(' and ')}`
-      : `it has closed ${lost.join(' and ')}. If that is on purpose, close it before the first call of ready()`
+      ? `it no longer listens on ${closed}`
+      : `it has closed ${closed}. If that is on purpose, close it before the first call of ready()`
   }
   const needsPort = hasStrictPorts && isIdle && !offers.hasAnnounced
   if (formerCount !== undefined)

@@ -19,6 +19,10 @@ export interface WorkerHealth {
   /** Since the process became ready. */
   readonly memoryGrowthBytes: number | null
   readonly eventLoopDelayMs: number | null
+  /**
+   * Its ports and sockets, and its queues and other background work. A primary of 0.8.0 lacks it.
+   */
+  readonly offers?: readonly string[]
   /** Why the worker is sick. */
   readonly problem: string | null
 }
@@ -28,7 +32,7 @@ export function healthOf(
   pool: Pool,
   { machine, settings }: Context,
 ): WorkerHealth {
-  const { child, heartbeat, blockedMs, isHung, firstResidentBytes } = worker.process
+  const { child, heartbeat, blockedMs, isHung, firstResidentBytes, offers } = worker.process
   const { last, count } = worker.history
   const now = machine.now()
   const memoryBytes = heartbeat?.residentBytes ?? null
@@ -44,6 +48,7 @@ export function healthOf(
     memoryBytes,
     memoryGrowthBytes: memoryBytes && memoryBytes - (firstResidentBytes ?? memoryBytes),
     eventLoopDelayMs: heartbeat ? Math.max(heartbeat.delayMs, blockedMs) : null,
+    offers: offers.names,
     problem: problemOf(worker, now, settings.readyMs) ?? fault ?? null,
   }
 }

@@ -51,6 +51,8 @@ export interface ProcessEvents {
   onReport(report: Report): void
   onHeartbeat(heartbeat: Heartbeat): void
   onListening(): void
+  /** A client has connected to that port. */
+  onConnection(port: string): void
   /** @param code A short reason, such as `EADDRINUSE`. */
   onListenError(port: string, code: string): void
   /** The program has called `process.send('ready')`, as for pm2. */

@@ -1,29 +1,51 @@
 /**
  * Records what one process offers, and what the service as a whole has offered. An offer is named
- * as in messages: `port 8080`, or `the socket /run/web.sock`.
+ * as in messages: `port 8080`, `the socket /run/web.sock`, or `the consumer of /queues/mails`.
+ *
+ * A program may open a port only to see whether it is free. So a port is *confirmed* only by a
+ * client's connection, by `CONFIRMED_MS`, by the program's announcement, by the former process, or
+ * by `--strict-ports`. The closing of any other port is forgotten.
  */
+import { NO_REPLICA } from '../report.js'
 import type { Report } from '../report.js'
 import type { WorkerProcess } from './machine.js'
 
-/** A port that opens after the start may belong to one task, unless it stays open for this long. */
-const PERMANENT_MS = 10_000
+/** A port that stays open for this long belongs to no single task. */
+const CONFIRMED_MS = 10_000
 
 export class Offers {
-  /** The ports that the process is expected to keep open. */
-  kept: readonly string[] = []
-  /** Those of the worker's former process. */
+  child: WorkerProcess | undefined
+  report: Report = NO_REPLICA
+  /** The ports that the worker's former process had to keep open. */
   inherited: readonly string[]
   /** Describes a failed `listen`, until the process opens another port. */
   failed: string | undefined
-  listens = 0
+  /** True once it has listened, unless that was only a test for a free port. */
+  hasListened = false
   /** True if the program has said that it is ready, in our way or in pm2's. */
   hasAnnounced = false
-  child: WorkerProcess | undefined
-  /** When each port has opened that is not kept yet; `Infinity` if it never will be. */
+  readonly #isStrict: boolean
+  readonly #confirmed: Set<string>
+  /** When each open port has opened; `Infinity` if it may close at any time. */
   readonly #openedAt = new Map<string, number>()
+  #kept: readonly string[] = []
+  #listens = 0
 
-  constructor(former: Offers | undefined) {
+  constructor(former: Offers | undefined, isStrict: boolean) {
     this.inherited = (former?.lackingCount === 0 ? former.kept : former?.inherited) ?? []
+    this.#confirmed = new Set(this.inherited)
+    this.#isStrict = isStrict
+  }
+
+  /** The ports that the process is expected to keep open. A disconnect closes all of them. */
+  get kept(): readonly string[] {
+    if (this.#isStrict || this.child?.isConnected === false) return this.#kept
+    return this.#kept.filter((port) => this.#confirmed.has(port) || this.open.includes(port))
+  }
+
+  /** Its queues and other background work. */
+  get work(): readonly string[] {
+    return this.report.work ?? []
   }
 
   /** The open ports, without those whose number the system has chosen. */
@@ -35,6 +57,11 @@ export class Offers {
     return this.child?.portCount ?? 0
   }
 
+  get names(): string[] {
+    const random = Array.from({ length: this.portCount - this.open.length }, () => 'a random port')
+    return [...this.open, ...random, ...this.work]
+  }
+
   /** Each new port may stand for an inherited one, because some programs choose one per process. */
   get lackingCount(): number {
     return Math.max(this.inherited.length - this.kept.length, 0)
@@ -44,37 +71,51 @@ export class Offers {
     return this.lackingCount === 0 ? this.kept : union(this.kept, this.inherited)
   }
 
-  /** @param lateAt The present time, if the process has finished its start. */
-  onListening(report: Report, lateAt: number | undefined): void {
-    this.listens += 1
-    const { open } = this
-    const isBesideOthers = among(this.kept, open).length > 0
+  confirm(ports: readonly string[]): void {
+    for (const port of ports) this.#confirmed.add(port)
+  }
+
+  /** @param isLate True if the process has finished its start. */
+  onListening(now: number, isLate: boolean): void {
+    this.#listens += 1
+    this.hasListened = true
+    const { open, report } = this
+    for (const port of without([...this.#openedAt.keys()], open)) this.#openedAt.delete(port)
+    const isExtra = isLate && among(this.#kept, open).length > 0
     // A port that the program opens after `ready()` may be closed again, as with a lock.
-    const isOptional = report.serves === true && this.listens > (report.listensBeforeReady ?? 0)
-    for (const port of without(open, [...this.kept, ...this.#openedAt.keys()])) {
+    const isOptional = report.serves === true && this.#listens > (report.listensBeforeReady ?? 0)
+    for (const port of without(open, [...this.#kept, ...this.#openedAt.keys()])) {
       this.failed = undefined
-      if (isOptional) this.#openedAt.set(port, Infinity)
-      else if (lateAt !== undefined && isBesideOthers && !this.inherited.includes(port))
-        this.#openedAt.set(port, lateAt)
+      this.#openedAt.set(port, isOptional ? Infinity : now)
+      if (isOptional || (isExtra && !this.inherited.includes(port))) continue
       // A port that was closed before another one opens was only needed for the start.
-      else this.kept = union(among(this.kept, open), [port])
+      this.#kept = union(among(this.#kept, open), [port])
+      if (this.hasAnnounced && !isLate) this.confirm([port])
     }
   }
 
   /** A port that the program has closed before it announces readiness was only for its start. */
   onAnnounced(): void {
-    if (!this.hasAnnounced) this.kept = among(this.kept, this.open)
+    if (this.hasAnnounced) return
     this.hasAnnounced = true
+    this.#kept = among(this.#kept, this.open)
+    this.confirm(this.#kept)
   }
 
-  /** Must be called periodically. */
-  observe(now: number): void {
+  /** Must be called periodically. Returns true if each `listen` has turned out to be a test. */
+  observe(now: number): boolean {
+    this.#kept = this.kept
     for (const [port, openedAt] of this.#openedAt) {
       const isOpen = this.open.includes(port)
-      if (isOpen && now - openedAt < PERMANENT_MS) continue
-      if (isOpen) this.kept = union(this.kept, [port])
+      if (isOpen && now - openedAt < CONFIRMED_MS) continue
       this.#openedAt.delete(port)
+      if (!isOpen) continue
+      this.#kept = union(this.#kept, [port])
+      this.confirm([port])
     }
+    if (!this.hasListened || this.hasAnnounced || this.child?.isConnected !== true) return false
+    this.hasListened = this.portCount + this.expected.length > 0
+    return !this.hasListened
   }
 }
 
@@ -86,7 +127,7 @@ export interface Offerer {
 
 /** Tells what was lost from what another worker has taken over. */
 export class ServiceOffers {
-  /** What was expected when the latest replacement was requested. */
+  /** The ports and the background work at the time when the latest replacement was requested. */
   former: readonly string[] = []
   /** The greatest number of workers that have served at the same time. */
   servingPeak = 0
@@ -111,6 +152,13 @@ export class ServiceOffers {
         this.#countOf(({ process }) => process.offers.expected.includes(port)),
       )
     this.#peaks = new Map(ports.map((port) => [port, peakOf(port)]))
+  }
+
+  /** Call it when a replacement is requested. */
+  remember(all: readonly Offers[]): void {
+    const ports = union(...all.map(({ expected }) => expected))
+    for (const offers of all) offers.confirm(ports)
+    this.former = union(ports, ...all.map(({ work }) => work))
   }
 
   /** From now on, only what is open is expected, because a new release may have other ports. */

@@ -134,8 +134,18 @@ export class Pool {
     if (overlap === undefined) return without(this.offers.lostBy(offers), offers.kept)
     if (this.#context.settings.waitsForReady) return []
     const others = this.workers.filter((each) => each.number !== number)
-    const common = among(this.offers.former, overlap.predecessor.process.offers.open)
-    return without(others.length === 0 ? common : among(common, openIn(others)), offers.open)
+    const { open, work } = overlap.predecessor.process.offers
+    const ports = others.length === 0 ? open : among(open, openIn(others))
+    // A process of an older version reports no work.
+    const awaited = offers.report.work === undefined ? ports : union(ports, work)
+    return without(among(this.offers.former, awaited), union(offers.open, offers.work))
+  }
+
+  /** Returns a worker's ports, without those of its own if other workers have theirs too. */
+  commonPortsOf(worker: SupervisedWorker): readonly string[] {
+    const { expected } = worker.process.offers
+    const others = openIn(this.workers.filter((each) => each !== worker))
+    return without(others, expected).length === 0 ? expected : among(expected, others)
   }
 
   /** Like the worker's own status, but a process is ready only as long as it serves. */
@@ -149,8 +159,16 @@ export class Pool {
   observe(): void {
     for (const worker of this.#staying) {
       const { process, state, number } = worker
-      process.offers.observe(this.#context.machine.now())
-      const fault = state === 'ready' ? this.conditionOf(worker).fault : undefined
+      if (!process.isStopping && process.offers.observe(this.#context.machine.now())) {
+        this.offers.servingPeak = Math.max(this.offers.servingPeak - 1, 0)
+        this.#onChange(worker)
+      }
+      const { fault, doubt } = state === 'ready' ? this.conditionOf(worker) : {}
+      if (doubt !== undefined && doubt === process.doubt && !process.isDoubtTold) {
+        process.isDoubtTold = true
+        this.#context.notify('note', `worker ${number} ${doubt}`)
+      }
+      process.doubt = doubt
       if (fault === undefined && process.faultChecks === 0) continue
       process.faultChecks = fault === undefined ? 0 : process.faultChecks + 1
       if (process.faultChecks === FAULT_CHECKS)

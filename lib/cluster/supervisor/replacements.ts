@@ -7,6 +7,7 @@ import { reasonOf } from '../../core/base/kind.js'
 import { canSpare } from '../report.js'
 import type { Context } from './machine.js'
 import { union, without } from './offers.js'
+import type { Offers } from './offers.js'
 import { crashFaultOf, inOrderOfStopping, openIn, timeoutFaultOf } from './pool.js'
 import type { Pool, Wait } from './pool.js'
 import type { SupervisedWorker } from './supervised-worker.js'
@@ -46,7 +47,9 @@ export class Replacements {
     if (this.#successor !== undefined) void pool.remove(this.#successor, 0)
     // Crashed workers skip their backoff delay, because their program may have been repaired.
     for (const worker of pool.workers) worker.resetFailures()
-    const [expected, open] = [this.#recordOffers(), openIn(pool.workers)]
+    pool.offers.remember(this.#offers)
+    const [expected, open] = [pool.offers.former, openIn(pool.workers)]
+    const work = union(...this.#offers.map((offers) => offers.work))
     const wait = { signal, faultOf: (worker: SupervisedWorker) => this.#faultOf(worker, start) }
     const isDone = (): boolean =>
       pool.workers.every((worker) => this.#isProven(worker) && worker.startedAt >= start)
@@ -66,7 +69,7 @@ export class Replacements {
       await this.#awaitHandover(wait)
       for (const { history } of pool.workers) history.onReloaded()
       pool.offers.reset(openIn(pool.workers))
-      await this.#noteClosedPorts(expected, open, signal)
+      await this.#noteLosses(without(expected, work), open, work, signal)
     } finally {
       this.#restarts -= 1
     }
@@ -93,7 +96,7 @@ export class Replacements {
     )
     const faultOf: Wait['faultOf'] = (each) =>
       each === this.#successor ? this.#faultOf(each, start) : undefined
-    this.#recordOffers()
+    this.#pool.offers.remember(this.#offers)
     try {
       await this.#replace(worker, { faultOf }, `exceeding its memory limit with ${used} MiB`)
     } catch (error) {
@@ -125,7 +128,7 @@ export class Replacements {
     const { fault } = this.#pool.conditionOfNew(worker)
     process.faultSince = fault === undefined ? undefined : (process.faultSince ?? machine.now())
     const isLate = machine.now() - (process.faultSince ?? Infinity) >= settings.readyMs
-    return isLate ? `worker ${number} has stopped serving: ${fault}` : undefined
+    return isLate ? `worker ${number} does not serve: ${fault}` : undefined
   }
 
   /**
@@ -156,27 +159,33 @@ export class Replacements {
     }, wait)
   }
 
-  #recordOffers(): readonly string[] {
-    const { offers, workers } = this.#pool
-    return (offers.former = union(...workers.map(({ process }) => process.offers.expected)))
+  get #offers(): Offers[] {
+    return this.#pool.workers.map(({ process }) => process.offers)
   }
 
-  /** Names the ports that are no longer open. One that goes with a lock gets a moment. */
-  async #noteClosedPorts(
-    expected: readonly string[],
+  /** Names what no worker offers any more. What may go with a lock gets a moment. */
+  async #noteLosses(
+    kept: readonly string[],
     open: readonly string[],
+    work: readonly string[],
     signal: AbortSignal | undefined,
   ): Promise<void> {
-    const { machine } = this.#context
+    const { machine, notify } = this.#context
     const end = machine.now() + HANDOVER_MS
-    const closed = (): string[] => without(union(expected, open), openIn(this.#pool.workers))
-    const awaited = (): string | undefined => without(closed(), expected)[0]
+    const closed = (): string[] => without(union(kept, open), openIn(this.#pool.workers))
+    // A process of an older version reports no work.
+    const ended = (): string[] =>
+      without(
+        work,
+        union(...this.#offers.map(({ report }) => report.work ?? (report.inSync ? work : []))),
+      )
+    const awaited = (): string | undefined => without(closed(), kept)[0] ?? ended()[0]
     await this.#pool.until(() => (machine.now() < end ? awaited() : undefined), {
       signal,
       faultOf: () => undefined,
     })
-    for (const port of closed())
-      this.#context.notify('note', `no worker listens on ${port} any more`)
+    for (const port of closed()) notify('note', `no worker listens on ${port} any more`)
+    for (const name of ended()) notify('note', `no worker runs ${name} any more`)
   }
 
   #awaitedOf(worker: SupervisedWorker): string {
@@ -261,21 +270,22 @@ export class Replacements {
     const awaited = (): string | undefined => {
       if (successor.isRetired) return undefined
       successor.keepUp()
-      const { fault, awaited: port } = pool.conditionOfNew(successor)
+      const { fault, awaited: offer } = pool.conditionOfNew(successor)
       if (!successor.hasPassedProbation || fault !== undefined) return this.#awaitedOf(successor)
-      if (port !== undefined) return `worker ${worker.number} to listen on ${port}`
+      if (offer !== undefined)
+        return `worker ${worker.number} to ${worker.process.offers.work.includes(offer) ? 'start' : 'listen on'} ${offer}`
       const other = pool.stoppingVoterBeside(worker)
       return other?.awaited ?? (this.#canSpare(worker, 0) ? undefined : VOTERS)
     }
     let hasTakenOver = false
     try {
-      successor.startBeside(worker)
+      successor.startBeside(worker, pool.commonPortsOf(worker))
       await pool.until(awaited, wait)
       await this.#ping(successor, wait)
       // The answer may have taken long, and another call may stop a voter during any `await`.
       while (awaited() !== undefined) await pool.until(awaited, wait)
       if (successor.isRetired) return
-      // A release may change its ports, so each is awaited only once.
+      // A release may change its ports and its queues, so each is awaited only once.
       if (successor.process.report.serves !== true)
         pool.offers.former = without(pool.offers.former, pool.pendingOf(successor))
       successor.takeOver(worker)
@@ -310,7 +320,9 @@ export class Replacements {
     const loop = `the event loop of worker ${successor.number}`
     const blocked = `${loop} was blocked for ${readyMs} ms`
     const hasAnswered = (): boolean =>
-      successor.isRetired || successor.process.report.isPinged !== false
+      successor.isRetired ||
+      successor.process.child?.isConnected === false ||
+      successor.process.report.isPinged !== false
     successor.process.child?.send({ act: 'ping' })
     return this.#pool.until(() => (hasAnswered() ? undefined : `${loop} to answer`), {
       faultOf: (worker) =>

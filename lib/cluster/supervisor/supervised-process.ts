@@ -2,7 +2,6 @@
 import { Deferred } from '../../app/api/deferred.js'
 import { HEARTBEAT_MS } from '../messages.js'
 import type { Heartbeat } from '../messages.js'
-import { NO_REPLICA } from '../report.js'
 import type { Report } from '../report.js'
 import type { Death } from '../worker-status.js'
 import type { Context, ProcessEvents, WorkerProcess } from './machine.js'
@@ -23,7 +22,6 @@ export interface Owner extends Pick<ProcessEvents, 'onExit'> {
 export class SupervisedProcess {
   readonly offers: Offers
   readonly ended: Deferred<void> = new Deferred()
-  report: Report = NO_REPLICA
   heartbeat: Heartbeat | undefined
   /** Its memory when it had become ready. */
   firstResidentBytes: number | undefined
@@ -34,6 +32,9 @@ export class SupervisedProcess {
   isExcused = false
   /** The number of periodic checks in a row that have found it broken. */
   faultChecks = 0
+  /** What the latest periodic check has doubted. The operator is told if the next one agrees. */
+  doubt: string | undefined
+  isDoubtTold = false
   /** Monotonic time in ms since which a replacement has found it broken. */
   faultSince: number | undefined
   /** True if it was told to stop, so that its exit is no death. */
@@ -55,12 +56,16 @@ export class SupervisedProcess {
   constructor(owner: Owner, context: Context, former?: Offers) {
     this.#owner = owner
     this.#context = context
-    this.offers = new Offers(former)
+    this.offers = new Offers(former, context.settings.hasStrictPorts)
   }
 
   /** `undefined` until `launch`. */
   get child(): WorkerProcess | undefined {
     return this.offers.child
+  }
+
+  get report(): Report {
+    return this.offers.report
   }
 
   get isStopping(): boolean {
@@ -75,7 +80,7 @@ export class SupervisedProcess {
   get serves(): boolean {
     if (this.isStopping) return false
     if (this.#context.settings.waitsForReady) return this.offers.hasAnnounced
-    return this.offers.listens > 0 || this.report.serves === true
+    return this.offers.hasListened || this.report.serves === true
   }
 
   /** Its event loop has been blocked for at least this time. */
@@ -95,9 +100,10 @@ export class SupervisedProcess {
       onReport: (report) => this.#onReport(report),
       onHeartbeat: (heartbeat) => this.#onHeartbeat(heartbeat),
       onListening: () => {
-        offers.onListening(this.report, owner.hasPassedProbation ? machine.now() : undefined)
+        offers.onListening(machine.now(), owner.hasPassedProbation)
         owner.onChange()
       },
+      onConnection: (port) => offers.confirm([port]),
       // Express 5 passes the error to the callback of `listen`, which may announce readiness.
       onListenError: (port, code) => (offers.failed = `it could not listen on ${port} (${code})`),
       onReadyMessage: () => {
@@ -188,7 +194,7 @@ export class SupervisedProcess {
   }
 
   #onReport(report: Report): void {
-    this.report = report
+    this.offers.report = report
     if (report.serves === true) this.offers.onAnnounced()
     if (report.haveRequestsEnded === true) this.#requestsEnded.resolve()
     if (report.failure !== undefined && !this.isStopping) {

@@ -27,6 +27,8 @@ const STEADY_MS = 500
 
 interface Overlap {
   readonly predecessor: SupervisedWorker
+  /** The ports of the predecessor that belong to no single process. */
+  readonly ports: readonly string[]
   /** True if the predecessor did not serve yet when the overlap began. */
   readonly isWarmingUp: boolean
   demand: Demand
@@ -105,8 +107,8 @@ export class SupervisedWorker {
 
   /** @param expected What only the pool knows. */
   condition(expected?: Expected): Condition {
-    const demand = this.overlap?.demand
-    return conditionOf(this.process, { ...expected, demand }, this.#context.settings)
+    const { demand, ports } = this.overlap ?? {}
+    return conditionOf(this.process, { ...expected, demand, ports }, this.#context.settings)
   }
 
   status(): WorkerStatus {
@@ -140,9 +142,10 @@ export class SupervisedWorker {
   }
 
   /** Starts a process that is to replace that of `predecessor`, and must serve like it. */
-  startBeside(predecessor: SupervisedWorker): void {
+  startBeside(predecessor: SupervisedWorker, ports: readonly string[]): void {
     const demand = predecessor.#demand
-    this.overlap = { predecessor, isWarmingUp: !demand.serves, demand }
+    this.overlap = { predecessor, ports, isWarmingUp: !demand.serves, demand }
+    this.process.offers.confirm(predecessor.process.offers.expected)
     this.start()
   }
 

@@ -115,6 +115,7 @@ export async function untilDrain<T>(
   name: string,
   signal: AbortSignal | undefined,
   run: (stop: AbortSignal) => Promise<T>,
+  isPermanent = false,
 ): Promise<T> {
   checkSession(session)
   checkSignal(signal)
@@ -125,6 +126,7 @@ export async function untilDrain<T>(
   const endJob = jobs.begin({
     name,
     isStandby: true,
+    isPermanent,
     onDrain: () => stopping.abort(refusalError(DRAINED)),
   })
   try {
@@ -152,7 +154,7 @@ export function longRunning<T>(
   run: (stop: AbortSignal) => Promise<T>,
 ): Promise<T> {
   const result = new Listened<T>((resolve, reject) => {
-    untilDrain(session, name, signal, run).then(resolve, (error: unknown) => {
+    untilDrain(session, name, signal, run, true).then(resolve, (error: unknown) => {
       if (isExpectedError(session, signal, error)) {
         const isWanted = signal?.aborted === true || codeOf(error) === 'SESSION_CLOSED'
         if (!isWanted && !result.hasListener) {

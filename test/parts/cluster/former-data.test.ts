@@ -3,7 +3,7 @@ import { existsSync, writeFileSync } from 'node:fs'
 import test from 'ava'
 import { FakeProcess, replace } from '../../fake-process.js'
 import { SUPERVISION } from '../../../lib/app/session/lifecycle/supervision.js'
-import { FormerData } from '../../../lib/cluster/former-data.js'
+import { FormerData, hasOtherData } from '../../../lib/cluster/former-data.js'
 import type { OpenedData } from '../../../lib/cluster/report.js'
 import { realPathOf } from '../../../lib/cluster/release-links.js'
 import { beginJoin, checkFounding } from '../../../lib/cluster/worker-data.js'
@@ -37,6 +37,18 @@ test('a move is found by the id of the data, or else by its address', (t) => {
   )
   t.regex(warningOf([at('a:1', 'x')], [at('a:1', 'y')])!, /^moves to other data/)
   t.regex(warningOf([at('a:1')], [at('b:1')])!, /^moves to another address/)
+})
+
+test('two connect strings prove other data only by their ids', (t) => {
+  const server = (place: string, id?: string) => ({ ...at(place, id), variables: [] })
+  for (const [before, after, isOther] of [
+    [server('a:1'), server('a:1,b:1'), false],
+    [server('a:1', 'x'), server('b:1'), false],
+    [server('a:1', 'x'), server('a:1', 'y'), false],
+    [server('a:1', 'x'), server('b:1', 'y'), true],
+    [at('/data', 'x'), server('a:1'), true],
+  ] as const)
+    t.is(hasOtherData({ number: 1, former: [before], opened: [after] }), isOther, after.place)
 })
 
 test('only a process that has taken over changes the data of its worker', (t) => {

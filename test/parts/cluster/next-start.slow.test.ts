@@ -202,3 +202,33 @@ test.serial('a hook of signal-exit can write, also with an archive', async (t) =
   await primary.said('the hook has written')
   t.notRegex(primary.stderr, /is killed/)
 })
+
+test.serial('the commands show what a worker offers, and name a lost queue', async (t) => {
+  const { data, port, release, start, run } = await site(t)
+  release('a')
+  await start('--dir', data)
+  const line = `worker 1 of service: port ${port}, the consumer of /queues/jobs\n`
+  await eventually('the list', async () => (await run('workers')).stdout.endsWith(line), HANG_MS)
+
+  const withoutQueue = service('b', 'ready()').replace("shared.queue('jobs').work", 'void ')
+  release('b', `import { ready } from 'vivarium/cluster'${withoutQueue}`)
+  const { code, stderr } = await run('reload')
+  t.is(code, 0)
+  t.regex(stderr, /no worker runs the consumer of \/queues\/jobs any more/)
+  t.deepEqual(JSON.parse((await run('workers', '--json')).stdout).offers, [`port ${port}`])
+})
+
+test.serial('a worker is sick when it closes its only port after a request', async (t) => {
+  const { data, release, start, run } = await site(t)
+  release(
+    'a',
+    `import { createServer } from 'node:http'
+    import { open } from 'vivarium'
+    await open()
+    const server = createServer((request, response) => response.end('a', () => server.close()))
+    server.listen(process.env.PORT, '127.0.0.1')`,
+  )
+  await start('--dir', data)
+  const isSick = async () => /is sick: it no longer listens/.test((await run('workers')).stdout)
+  await t.notThrowsAsync(eventually('the worker is sick', isSick, HANG_MS))
+})

@@ -77,7 +77,10 @@ test.serial('a replacement must serve only if the remaining workers have served'
     await site.supervisor.scale(1)
     const restarted = outcomeOf(site.supervisor.restart())
     await site.advance(900)
-    t.regex(restarted(), pid === 1 ? /: it does not listen on a port as the former/ : /^resolved$/)
+    t.regex(
+      restarted(),
+      pid === 1 ? /: it does not listen on a port and has not called/ : /^resolved$/,
+    )
   }
 })
 

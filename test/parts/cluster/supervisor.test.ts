@@ -87,6 +87,7 @@ test.serial('a start fails at the third death, at an abort, and at a close', asy
       memoryBytes: null,
       memoryGrowthBytes: null,
       eventLoopDelayMs: null,
+      offers: [],
       problem: 'it was restarted at least 3 times in the last 5 minutes',
     },
   ])

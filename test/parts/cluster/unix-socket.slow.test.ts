@@ -46,6 +46,9 @@ for (const [name, deletion] of [
       const first = await start()
       await answers('a')
 
+      // From here on, each request comes through a socket that the primary has put back.
+      if (name === 'keeps') rmSync(path)
+      await answers('a')
       release('b', program('b'))
       const seen = new Set<string>()
       const reload = { isOver: false }
@@ -55,6 +58,8 @@ for (const [name, deletion] of [
       rmSync(path)
       await answers('b')
       t.is(statSync(path).mode & 0o222, 0o222)
+      const sockets = () => readdirSync(root).filter((file) => file.includes('sock'))
+      t.deepEqual(sockets(), ['web.sock'])
 
       const listed = (await run('workers', '--json')).stdout.trim().split('\n')
       const pids = listed.map((line) => JSON.parse(line).pid as number)
@@ -65,9 +70,6 @@ for (const [name, deletion] of [
       t.notRegex(second.stderr, /EADDRINUSE/)
       second.process.kill('SIGTERM')
       await second.end()
-      t.deepEqual(
-        readdirSync(root).filter((file) => file.includes('sock')),
-        [],
-      )
+      t.deepEqual(sockets(), [])
     },
   )

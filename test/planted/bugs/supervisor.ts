@@ -56,8 +56,8 @@ export const SUPERVISOR: readonly Bug[] = [
     edits: [
       [
         'cluster/supervisor/offers.js',
-        'this.listens += 1;',
-        'this.listens += 1; this.hasAnnounced = true;',
+        'this.#listens += 1;',
+        'this.#listens += 1; this.hasAnnounced = true;',
       ],
     ],
     checks: [{ kind: 'supervisor', invariant: 'readiness', seed: 3 }],
@@ -99,6 +99,12 @@ export const SUPERVISOR: readonly Bug[] = [
     description: 'a closed port is not noticed',
     edits: [['cluster/supervisor/health.js', 'pool.conditionOf(worker).fault', 'undefined']],
     checks: [{ kind: 'supervisor', invariant: 'reachable', seed: 5 }],
+  },
+  {
+    name: 'lost-queue-unnamed',
+    description: 'a reload does not name a lost queue',
+    edits: [['cluster/supervisor/replacements.js', 'of ended())', 'of [])']],
+    checks: [{ kind: 'supervisor', invariant: 'queues', seed: 1 }],
   },
   {
     name: 'no-time-to-load',

@@ -22,6 +22,7 @@ export type Invariant =
   | 'memory'
   | 'reachable'
   | 'restartable'
+  | 'queues'
 
 /** A hang must be noticed this long after its limit. */
 const NOTICE_MS = 2500
@@ -198,7 +199,9 @@ export class Invariants implements Observer {
   #checkTakeover({ pid, number }: SimulatedProcess, successor: SimulatedProcess | undefined): void {
     this.count('takeovers')
     const { release = 'is missing', hasAnnounced = false } = successor ?? {}
-    const isSound = ['good', 'never announces'].includes(release) || release.startsWith('warms up')
+    const isSound =
+      ['good', 'never announces', 'takes no jobs'].includes(release) ||
+      release.startsWith('warms up')
     this.check('takeover', isSound, `process ${pid} stops, but its successor ${release}`)
     if (hasAnnounced) return
     const isWarned = this.#hasSaid(`worker ${number}: the old process had announced`)

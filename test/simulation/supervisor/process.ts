@@ -16,11 +16,13 @@ export const BROKEN_RELEASES = [
   'blocks',
   'closes its port',
   'warms up between its ports',
+  'takes no jobs',
 ] as const
 /** `warms up` blocks between joining and listening. */
 export type Release = 'good' | 'warms up' | (typeof BROKEN_RELEASES)[number]
 
 export const PORTS: readonly string[] = ['port 9090', 'port 8080']
+export const CONSUMER = 'the consumer of /jobs'
 /** Longer than one of the hang timeouts, and shorter than the time after which it is a hang. */
 const WARM_UP_MS = 8000
 
@@ -92,6 +94,11 @@ export class SimulatedProcess implements WorkerProcess {
 
   get portCount(): number {
     return this.ports.length
+  }
+
+  /** The program starts its consumer after its servers. */
+  get hasConsumer(): boolean {
+    return this.#opened === PORTS.length && this.release !== 'takes no jobs'
   }
 
   get takesWork(): boolean {
@@ -181,6 +188,7 @@ export class SimulatedProcess implements WorkerProcess {
       }
       this.ports = [...this.ports, PORTS[this.#opened++]!]
       this.events.onListening()
+      this.events.onConnection(this.ports.at(-1)!)
     }
     if (now >= this.#announceAt && !this.hasAnnounced && this.isConnected) {
       this.hasAnnounced = true
@@ -193,12 +201,14 @@ export class SimulatedProcess implements WorkerProcess {
       isPinged: this.#isPinged,
       haveRequestsEnded: this.#isClosing,
       excessiveBytes: this.leaks ? 2 ** 30 : undefined,
+      work: this.hasConsumer ? [CONSUMER] : [],
     }
     const last = this.reported
     const isSame =
       replica === this.#replica &&
       own.isPinged === last?.isPinged &&
       own.haveRequestsEnded === last.haveRequestsEnded &&
+      own.work.length === last.work?.length &&
       own.excessiveBytes === last.excessiveBytes
     if (isSame || !this.isConnected) return
     this.#replica = replica

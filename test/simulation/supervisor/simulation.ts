@@ -5,7 +5,7 @@
 import { codeOf } from '../../../lib/core/base/kind.js'
 import { Random } from '../../../lib/core/base/random.js'
 import { Invariants } from './invariants.js'
-import { BROKEN_RELEASES, PORTS } from './process.js'
+import { BROKEN_RELEASES, CONSUMER, PORTS } from './process.js'
 import type { Release } from './process.js'
 import { World } from './world.js'
 
@@ -170,8 +170,15 @@ class Day {
   }
 
   async #reload(): Promise<void> {
-    const { processes: before, release } = this.#world
+    const { processes: before, release, notices } = this.#world
+    const hadConsumer = before.some(({ reported }) => reported?.work?.includes(CONSUMER))
+    const noticeCount = notices.length
     await this.#world.supervisor.restart()
+    if (hadConsumer && !this.#world.processes.some(({ hasConsumer }) => hasConsumer)) {
+      const isNamed = notices.slice(noticeCount).some(({ text }) => text.includes(CONSUMER))
+      this.invariants.count('lost queues')
+      this.invariants.check('queues', isNamed, 'a queue has lost its workers in silence')
+    }
     const old = this.#world.processes.find((each) => before.includes(each))
     this.invariants.check('replaced', old === undefined, `process ${old?.pid} survives a reload`)
     this.invariants.onReloaded()

@@ -33,7 +33,7 @@ test.serial('the invariants hold under reloads, scalings, faults and stops', asy
       for (const name of counts.keys()) met.add(name)
     }
   }
-  t.is(met.size, 11, `the seeds have met only ${[...met].join(', ')}`)
+  t.is(met.size, 12, `the seeds have met only ${[...met].join(', ')}`)
 })
 
 test.serial('a process that hangs on its port before it is ready is sick', async (t) => {

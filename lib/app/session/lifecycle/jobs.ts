@@ -13,6 +13,8 @@ export interface Job {
   readonly isPipeline?: boolean | undefined
   /** True if this job also exists while it only waits for work, until a drain begins. */
   readonly isStandby?: boolean | undefined
+  /** True if this job lasts until the program stops it, like a queue's consumer or a schedule. */
+  readonly isPermanent?: boolean | undefined
   /**
    * Called once when the session starts to drain, or at once if it is already draining. Must not
    * throw.
@@ -102,6 +104,10 @@ export class Jobs {
     return [...new Set([...this.#running].map(({ name }) => name))]
   }
 
+  get permanentNames(): string[] {
+    return [...this.#running].flatMap(({ name, isPermanent }) => (isPermanent ? name : []))
+  }
+
   /** The names of the jobs that an exit would cut off. Those of standby jobs come last. */
   get busyNames(): string[] {
     const busy = [...this.#running].flatMap(({ name, isStandby }) => (isStandby ? [] : name))
@@ -109,9 +115,16 @@ export class Jobs {
   }
 
   /** @returns The function to call when the job has ended. Idempotent. */
-  begin({ name, isPipeline, isStandby, onDrain, onClose }: Job): () => void {
+  begin({ name, isPipeline, isStandby, isPermanent, onDrain, onClose }: Job): () => void {
     // The parent may call a callback too, so each is wrapped to run only once.
-    const job = { name, isPipeline, isStandby, onDrain: once(onDrain), onClose: once(onClose) }
+    const job = {
+      name,
+      isPipeline,
+      isStandby,
+      isPermanent,
+      onDrain: once(onDrain),
+      onClose: once(onClose),
+    }
     const owners = this.#parent === undefined ? [this] : [this, this.#parent]
     for (const owner of owners) owner.#running.add(job)
     if (this.drained !== undefined) job.onDrain?.()

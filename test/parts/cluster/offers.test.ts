@@ -1,0 +1,181 @@
+/** Only an observed fault or a demand of the user fails a command. A guess causes a message. */
+import test from 'ava'
+import type { ExecutionContext } from 'ava'
+import { ScriptedWorkers } from './scripted-workers.js'
+import type { ScriptedProcess } from './scripted-workers.js'
+
+type Program = (child: ScriptedProcess) => unknown
+
+const MAILS = 'the consumer of /queues/mails'
+const STRICT = { hasStrictPorts: true }
+
+function started(t: ExecutionContext, program: Program, flags = {}, workers = 1) {
+  const options = { workers, overlap: true, readyTimeout: 20_000 }
+  return Object.assign(new ScriptedWorkers(t, options, flags), { program }).started()
+}
+
+const problems = ({ supervisor }: ScriptedWorkers) =>
+  supervisor.health().map(({ problem }) => problem)
+const reload = (site: ScriptedWorkers) => site.msOf(site.supervisor.restart())
+const listening = (port: string) => (child: ScriptedProcess) => child.say().listen(port)
+const probe = (child: ScriptedProcess) => child.listen('port 80').ports.pop()
+const working =
+  (...work: string[]) =>
+  (child: ScriptedProcess) =>
+    child.say({ work, takesJobs: work.length > 0 })
+
+test.serial('a test for a free port makes no worker sick, and fails no reload', async (t) => {
+  for (const isAtStart of [true, false]) {
+    const site = await started(t, (child) => (child.say(), isAtStart && probe(child)))
+    probe(site.child())
+    t.deepEqual(problems(site), [null])
+    await site.advance(500)
+    t.is(await reload(site), 500)
+    site.child().exit(1)
+    await site.advance(2000)
+    t.deepEqual([problems(site), site.notices], [[null], []])
+  }
+})
+
+test.serial('a test in one worker does not excuse another one from its port', async (t) => {
+  const site = await started(
+    t,
+    (child) => (child.pid === 1 ? child.say().listen() : child.say()),
+    {},
+    2,
+  )
+  probe(site.child(2))
+  await site.advance(2000)
+  site.program = (child) => child.say()
+  site.child(1).exit(1)
+  await site.advance(2000)
+  t.deepEqual(problems(site), ['it has died, and is not ready again yet', null])
+})
+
+for (const [evidence, confirm] of Object.entries<(site: ScriptedWorkers) => unknown>({
+  'a client has connected': (site) => site.child().events.onConnection('port 80'),
+  'it was open for ten seconds': (site) => site.advance(9000),
+  'the program has announced that it is ready': (site) => site.child().events.onReadyMessage(),
+  'the process before a reload had it': reload,
+  'the process before a crash had it': (site) => {
+    site.child().events.onConnection('port 80')
+    site.child().exit(1)
+    return site.advance(1000)
+  },
+}))
+  test.serial(`the only port must stay open once ${evidence}`, async (t) => {
+    const site = await started(t, listening('port 80'))
+    await confirm(site)
+    site.child().ports = []
+    t.deepEqual(problems(site), ['it no longer listens on port 80'])
+  })
+
+test.serial('a port whose listen precedes ready() must stay open', async (t) => {
+  const site = await started(t, (child) =>
+    child.say({ serves: true, listensBeforeReady: 1 }).listen('port 80'),
+  )
+  site.child().ports = []
+  t.deepEqual(problems(site), ['it no longer listens on port 80'])
+})
+
+test.serial('a reload fails if the new process closes the port of a young one', async (t) => {
+  const site = await started(t, listening('port 80'))
+  site.program = (child) => probe(child.say())
+  await site.msOf(t.throwsAsync(site.supervisor.restart(), { message: /has closed port 80/ }))
+})
+
+test.serial('a port that was tested before another one must stay open later', async (t) => {
+  const site = await started(
+    t,
+    (child) => (probe(child.say()), child.listen('port 81').listen('port 80')),
+    STRICT,
+  )
+  site.child().ports.pop()
+  t.deepEqual(problems(site), ['it no longer listens on port 80'])
+})
+
+test.serial('a closed channel makes a worker sick only if that closes a port', async (t) => {
+  const disconnecting = (program: Program) => (child: ScriptedProcess) => {
+    program(child)
+    Object.assign(child, { isConnected: false, ports: [] })
+  }
+  const site = await started(
+    t,
+    disconnecting((child) => child.say({ isPinged: false })),
+  )
+  await site.advance(5000)
+  t.deepEqual(problems(site), [null])
+  t.deepEqual(site.notices, [
+    'note: worker 1 has closed its channel to the primary, which can no longer tell whether it works',
+  ])
+  await t.notThrowsAsync(reload(site))
+  for (const [program, flags] of [
+    [listening('port 80'), {}],
+    [working(MAILS), STRICT],
+  ] as const)
+    t.deepEqual(problems(await started(t, disconnecting(program), flags)), [
+      'it has closed its channel to the primary',
+    ])
+})
+
+test.serial('a reload waits for a queue of the old process', async (t) => {
+  const site = await started(t, working(MAILS))
+  site.program = working()
+  const reloaded = site.supervisor.restart()
+  await site.advance(9000)
+  t.deepEqual([site.stopped, site.awaited], [[], `worker 1 to start ${MAILS}`])
+  working(MAILS)(site.child())
+  await site.msOf(reloaded)
+  t.deepEqual([site.stopped, site.notices], [[1], []])
+})
+
+test.serial('a reload names a queue that has lost its workers, and waits only once', async (t) => {
+  const site = await started(t, working(MAILS, "the schedule 'a'"), {}, 3)
+  site.program = working("the schedule 'a'")
+  t.is(await reload(site), 10_000 + 2 * 500 + 1000)
+  t.deepEqual(site.notices, [`note: no worker runs ${MAILS} any more`])
+  t.deepEqual(site.supervisor.health()[0]?.offers, ["the schedule 'a'"])
+})
+
+test.serial('after ready(), a reload names a lost queue without waiting for it', async (t) => {
+  const site = await started(t, working(MAILS))
+  site.program = (child) => child.say({ serves: true, work: [] })
+  t.is(await reload(site), 500 + 1000)
+  t.deepEqual(site.notices, [`note: no worker runs ${MAILS} any more`])
+})
+
+test.serial('a rollback to a version that reports no work loses no queue', async (t) => {
+  const site = await started(t, working(MAILS))
+  site.program = (child) => child.say({ takesJobs: true })
+  t.deepEqual([await reload(site), site.notices], [500, []])
+})
+
+test.serial('with --strict-ports, only a call of ready() may replace a port', async (t) => {
+  // The second worker has no port.
+  const only = (port: string, serves?: true) => (child: ScriptedProcess) =>
+    child.pid === 2 ? child.say() : child.say({ serves }).listen(port)
+  for (const workers of [1, 2]) {
+    const site = await started(t, only('the socket /a'), STRICT, workers)
+    await site.advance(10_000)
+    site.program = listening('the socket /b')
+    const message = /not listen on the socket \/a, which --strict-ports requires/
+    await site.msOf(t.throwsAsync(site.supervisor.restart(), { message }))
+    t.deepEqual(site.stopped, [workers + 1])
+    site.program = only('the socket /b', true)
+    await reload(site)
+    t.is(site.notices.at(-1), 'note: no worker listens on the socket /a any more')
+  }
+})
+
+test.serial('the reason why a worker is not ready names the state of its session', async (t) => {
+  const data = [{ place: 'a:1', id: undefined }]
+  for (const [report, reason] of [
+    [{ data, clientState: 'suspended' }, 'the session of its client is suspended'],
+    [{ data }, 'its session has ended'],
+  ] as const) {
+    const site = await started(t, (child) => child.say())
+    site.child().say({ ...report, replica: 0, inSync: false })
+    await site.advance(10_000)
+    t.deepEqual(problems(site), [`it is not ready: ${reason}`])
+  }
+})
