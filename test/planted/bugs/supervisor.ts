@@ -60,7 +60,7 @@ export const SUPERVISOR: readonly Bug[] = [
         'this.#listens += 1; this.hasAnnounced = true;',
       ],
     ],
-    checks: [{ kind: 'supervisor', invariant: 'readiness', seed: 3 }],
+    checks: [{ kind: 'supervisor', invariant: 'readiness', seed: 19 }],
   },
   {
     name: 'last-heartbeat-ignored',
@@ -104,7 +104,7 @@ export const SUPERVISOR: readonly Bug[] = [
     name: 'lost-queue-unnamed',
     description: 'a reload does not name a lost queue',
     edits: [['cluster/supervisor/replacements.js', 'of ended())', 'of [])']],
-    checks: [{ kind: 'supervisor', invariant: 'queues', seed: 1 }],
+    checks: [{ kind: 'supervisor', invariant: 'queues', seed: 92 }],
   },
   {
     name: 'no-time-to-load',
