@@ -137,15 +137,15 @@ export class SharedReplica {
     let isStaying = true
     let closed: Promise<void> | undefined
     const leave = (): boolean => {
-      if (isStaying) this.#staying -= 1
+      if (isStaying && --this.#staying === 0) replica.leave()
       isStaying = false
-      if (this.#staying === 0) replica.leave()
       return this.#staying === 0
     }
     const close = async (timeoutMs: number): Promise<void> => {
-      leave()
       this.#open -= 1
+      // A replica that closes hands its vote over by itself, and would report that job as cut off.
       if (this.#open === 0) await replica.closeWithin(timeoutMs)
+      else leave()
     }
     return { replica, leave, close: (timeoutMs) => (closed ??= close(timeoutMs)) }
   }

@@ -4,7 +4,7 @@
  */
 import { writeFileSync } from 'node:fs'
 import test from 'ava'
-import { Child, eventually, pause } from '../../support.js'
+import { Child, eventually, freePorts, pause } from '../../support.js'
 import { COMMAND } from '../cli/support.js'
 import { HANG_MS, service, site } from './site.js'
 import { request } from './support.js'
@@ -156,4 +156,20 @@ test.serial('`workers` shows a hung worker, and --name chooses among programs', 
     stdout,
     /^service +1 +\d+ +hung [^]*1 of service is sick.*\n.*1 of mail was last restarted .*blocked/m,
   )
+})
+
+test.serial('the reload of an instance does not report its hand-over as cut off', async (t) => {
+  const { data, env, release, start, run } = await site(t)
+  const address = `127.0.0.1:${await freePorts(1)}`
+  Object.assign(env, {
+    VIVARIUM_DISCOVER: address,
+    VIVARIUM_LISTEN: address,
+    VIVARIUM_FOUNDERS: '1',
+    VIVARIUM_SECRET: 'test',
+  })
+  release('a')
+  await start('--dir', data)
+  const { code, stderr } = await run('reload')
+  t.is(code, 0)
+  t.notRegex(stderr, /cut off|--drain-timeout/)
 })
