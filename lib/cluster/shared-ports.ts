@@ -102,11 +102,16 @@ export function trackPorts(child: ChildProcess, events: PortEvents): void {
   })
 }
 
-/** Passes a connection to the workers of a socket in turn, with the message of node:cluster. */
+/**
+ * Passes a connection to the workers of a socket in turn, with the message of node:cluster. Like
+ * Node, it avoids a worker that has not answered yet, because that one may be blocked.
+ */
 function forward(path: string, connection: Connection): void {
   const [key, port] = [...ports].find(([, each]) => each.path === path) ?? []
   const workers = [...(port?.workers ?? [])].filter(({ connected }) => connected)
-  const child = workers[++forwardCount % workers.length]
+  const least = Math.min(...workers.map((each) => forwarded.get(each)!.size))
+  const free = workers.filter((each) => forwarded.get(each)!.size === least)
+  const child = free[++forwardCount % free.length]
   if (child === undefined) return connection.close?.()
   // Node's own messages have numbers.
   const seq = `forwarded ${forwardCount}`

@@ -1,10 +1,11 @@
 /** A service on a Unix socket, behind nginx with the manual's configuration. */
-import { readdirSync, rmSync, statSync } from 'node:fs'
+import { existsSync, readdirSync, rmSync, statSync } from 'node:fs'
+import { get } from 'node:http'
 import test from 'ava'
 import { hasNginx, locationIn, startNginx } from '../../nginx.js'
-import { Child, eventually } from '../../support.js'
+import { Child, eventually, pause } from '../../support.js'
 import { COMMAND } from '../cli/support.js'
-import { HANG_MS, site } from './site.js'
+import { HANG_MS, service, site } from './site.js'
 import { request } from './support.js'
 
 const behindNginx = hasNginx ? test.serial : test.skip
@@ -73,3 +74,37 @@ for (const [name, deletion] of [
       t.deepEqual(sockets(), [])
     },
   )
+
+test.serial('a socket that was put back avoids a worker that is blocked', async (t) => {
+  const { root, data, release, start, run, releaseJob } = await site(t)
+  const socketPath = `${root}/web.sock`
+  const blocking = `createServer(({ url }, response) => {
+    if (url === '/block') console.log('blocks')
+    while (url === '/block' && !existsSync(process.env.RELEASE_JOB));
+    response.end()
+  }).listen('${socketPath}')`
+  release('a', service('a', blocking))
+  const primary = await start('--dir', data, '--workers', '2')
+  const isShared = async () =>
+    (await run('workers', '--json')).stdout.split(socketPath).length === 3
+  await eventually('both workers listen', isShared, HANG_MS)
+  rmSync(socketPath)
+  await eventually('the socket', () => existsSync(socketPath), HANG_MS)
+  let answered = 0
+  const ask = (path: string) =>
+    get({ socketPath, path, agent: false }, () => (answered += 1)).on('error', () => undefined)
+  try {
+    ask('/block')
+    await primary.said('blocks')
+    // As in Node, one connection may wait for the blocked worker.
+    for (let sent = 1; sent <= 6; sent += 1) {
+      ask('/')
+      await pause(300)
+      await eventually('all answers but one', () => answered >= sent - 1, 30_000)
+    }
+  } finally {
+    releaseJob()
+  }
+  await eventually('all answers', () => answered === 7, HANG_MS)
+  t.is((await run('workers')).code, 0)
+})
