@@ -101,8 +101,9 @@ function lackOf(
 }
 
 /** A process without a port can do its work without the channel. */
-function isOnlyDisconnected({ child, expected }: Offers, { hasStrictPorts }: Flags): boolean {
-  return child?.isConnected === false && expected.length === 0 && !hasStrictPorts
+function isOnlyDisconnected(offers: Offers, { hasStrictPorts }: Flags): boolean {
+  const hadPort = offers.hasListened || offers.expected.length > 0
+  return offers.child?.isConnected === false && !hadPort && !hasStrictPorts
 }
 
 function faultOf(

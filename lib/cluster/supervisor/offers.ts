@@ -18,6 +18,8 @@ export class Offers {
   report: Report = NO_REPLICA
   /** The ports that the worker's former process had to keep open. */
   inherited: readonly string[]
+  /** Those of the process that this one replaces in an overlap. They count as confirmed. */
+  replaced: readonly string[] = []
   /** Describes a failed `listen`, until the process opens another port. */
   failed: string | undefined
   /** True once it has listened, unless that was only a test for a free port. */
@@ -32,15 +34,20 @@ export class Offers {
   #listens = 0
 
   constructor(former: Offers | undefined, isStrict: boolean) {
-    this.inherited = (former?.lackingCount === 0 ? former.kept : former?.inherited) ?? []
+    const kept = former?.kept.filter((port) => former.#isConfirmed(port))
+    this.inherited = (former?.lackingCount === 0 ? kept : former?.inherited) ?? []
     this.#confirmed = new Set(this.inherited)
     this.#isStrict = isStrict
   }
 
   /** The ports that the process is expected to keep open. A disconnect closes all of them. */
   get kept(): readonly string[] {
-    if (this.#isStrict || this.child?.isConnected === false) return this.#kept
-    return this.#kept.filter((port) => this.#confirmed.has(port) || this.open.includes(port))
+    if (this.child?.isConnected === false) return this.#kept
+    return this.#kept.filter((port) => this.#isConfirmed(port) || this.open.includes(port))
+  }
+
+  #isConfirmed(port: string): boolean {
+    return this.#isStrict || this.#confirmed.has(port) || this.replaced.includes(port)
   }
 
   /** Its queues and other background work. */
@@ -69,6 +76,12 @@ export class Offers {
 
   get expected(): readonly string[] {
     return this.lackingCount === 0 ? this.kept : union(this.kept, this.inherited)
+  }
+
+  /** True if it has listened, but only to test for a free port. */
+  get hasOnlyTested(): boolean {
+    if (this.#listens === 0 || this.hasAnnounced || this.child?.isConnected !== true) return false
+    return this.portCount + this.expected.length === 0
   }
 
   confirm(ports: readonly string[]): void {
@@ -102,7 +115,7 @@ export class Offers {
     this.confirm(this.#kept)
   }
 
-  /** Must be called periodically. Returns true if each `listen` has turned out to be a test. */
+  /** Must be called periodically. Returns true if `hasListened` has become false. */
   observe(now: number): boolean {
     this.#kept = this.kept
     for (const [port, openedAt] of this.#openedAt) {
@@ -113,9 +126,9 @@ export class Offers {
       this.#kept = union(this.#kept, [port])
       this.confirm([port])
     }
-    if (!this.hasListened || this.hasAnnounced || this.child?.isConnected !== true) return false
-    this.hasListened = this.portCount + this.expected.length > 0
-    return !this.hasListened
+    if (!this.hasListened || !this.hasOnlyTested) return false
+    this.hasListened = false
+    return true
   }
 }
 
@@ -156,9 +169,7 @@ export class ServiceOffers {
 
   /** Call it when a replacement is requested. */
   remember(all: readonly Offers[]): void {
-    const ports = union(...all.map(({ expected }) => expected))
-    for (const offers of all) offers.confirm(ports)
-    this.former = union(ports, ...all.map(({ work }) => work))
+    this.former = union(...all.flatMap(({ expected, work }) => [expected, work]))
   }
 
   /** From now on, only what is open is expected, because a new release may have other ports. */

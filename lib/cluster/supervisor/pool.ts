@@ -164,11 +164,8 @@ export class Pool {
         this.#onChange(worker)
       }
       const { fault, doubt } = state === 'ready' ? this.conditionOf(worker) : {}
-      if (doubt !== undefined && doubt === process.doubt && !process.isDoubtTold) {
-        process.isDoubtTold = true
+      if (doubt !== undefined && ++process.doubtChecks === FAULT_CHECKS)
         this.#context.notify('note', `worker ${number} ${doubt}`)
-      }
-      process.doubt = doubt
       if (fault === undefined && process.faultChecks === 0) continue
       process.faultChecks = fault === undefined ? 0 : process.faultChecks + 1
       if (process.faultChecks === FAULT_CHECKS)

@@ -257,6 +257,7 @@ export class Replacements {
     const isUseful = worker.state === 'ready' || worker.process.serves
     if (this.#context.settings.overlaps && isUseful) return this.#overlap(worker, wait, cause)
     this.#record(worker, cause)
+    worker.process.offers.confirm(worker.process.offers.expected)
     await worker.stop(this.#pool.drainMs)
     worker.start()
   }

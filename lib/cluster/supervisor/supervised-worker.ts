@@ -145,13 +145,21 @@ export class SupervisedWorker {
   startBeside(predecessor: SupervisedWorker, ports: readonly string[]): void {
     const demand = predecessor.#demand
     this.overlap = { predecessor, ports, isWarmingUp: !demand.serves, demand }
-    this.process.offers.confirm(predecessor.process.offers.expected)
+    this.process.offers.replaced = predecessor.process.offers.expected
     this.start()
   }
 
-  /** Demands what a predecessor that was warming up has come to offer. */
+  /** Demands what a predecessor that was warming up has come to offer, unless that was a test. */
   keepUp(): void {
-    if (this.overlap?.isWarmingUp !== true) return
+    if (this.overlap === undefined) return
+    const { isStopping, offers } = this.overlap.predecessor.process
+    if (this.overlap.demand.serves && !isStopping && offers.hasOnlyTested) {
+      const demand = { ...this.overlap.demand, serves: false }
+      this.overlap = { ...this.overlap, isWarmingUp: false, demand }
+      this.process.offers.replaced = []
+      return this.onChange()
+    }
+    if (!this.overlap.isWarmingUp) return
     const [before, demand] = [this.overlap.demand, this.overlap.predecessor.#demand]
     if (!demand.serves || (before.serves && before.portCount === demand.portCount)) return
     this.overlap.demand = demand

@@ -37,6 +37,33 @@ test.serial('a test for a free port makes no worker sick, and fails no reload', 
   }
 })
 
+test.serial('a crash right after a test for a free port demands no port later', async (t) => {
+  const site = await started(t, (child) => probe(child.say()))
+  probe(site.child())
+  site.child().isConnected = false
+  site.child().exit(1)
+  await site.advance(2000)
+  t.deepEqual([problems(site), site.notices], [[null], []])
+})
+
+for (const when of ['before', 'at', 'after'])
+  test.serial(`a test for a free port ${when} the start of a reload demands no port`, async (t) => {
+    const site = await started(t, working(MAILS))
+    const old = site.child()
+    if (when !== 'after') old.listen('port 80')
+    if (when === 'before') old.ports = []
+    const reloaded = site.supervisor.restart()
+    await site.advance(100)
+    if (when === 'after') old.listen('port 80')
+    await site.advance(100)
+    old.ports = []
+    await site.msOf(reloaded)
+    site.program = (child) => child.say()
+    site.child().exit(1)
+    await site.advance(2000)
+    t.deepEqual([site.stopped, problems(site)], [[1], [null]])
+  })
+
 test.serial('a test in one worker does not excuse another one from its port', async (t) => {
   const site = await started(
     t,
@@ -84,6 +111,13 @@ test.serial('a reload fails if the new process closes the port of a young one', 
   await site.msOf(t.throwsAsync(site.supervisor.restart(), { message: /has closed port 80/ }))
 })
 
+test.serial('without overlap too, a new process must keep the port of a young one', async (t) => {
+  const site = await started(t, listening('port 80'), { overlaps: false })
+  await reload(site)
+  site.child().ports = []
+  t.deepEqual(problems(site), ['it no longer listens on port 80'])
+})
+
 test.serial('a port that was tested before another one must stay open later', async (t) => {
   const site = await started(
     t,
@@ -111,6 +145,7 @@ test.serial('a closed channel makes a worker sick only if that closes a port', a
   await t.notThrowsAsync(reload(site))
   for (const [program, flags] of [
     [listening('port 80'), {}],
+    [(child: ScriptedProcess) => child.say({ serves: true }).listen('port 80'), {}],
     [working(MAILS), STRICT],
   ] as const)
     t.deepEqual(problems(await started(t, disconnecting(program), flags)), [
