@@ -25,23 +25,34 @@ export const WORKER_COMMANDS: readonly Command[] = [
     details: `It stays in the foreground, and restarts workers that crash. The program must call open or join.
 SIGTERM, SIGINT and SIGHUP stop all workers gracefully, and a second Ctrl-C kills them. For release
 folders, start it in the symbolic link to the current release, with the data outside the releases.
-Under systemd, Docker and sudo, the path of the command or of FILE must lead through that link. An
-absolute FILE keeps the link in process.argv[1], as under node. The start fails with exit code 1 if a
-worker crashes three times in a row before all have listened or run for --min-uptime.
+Each new process follows the link for FILE, its node_modules and its working directory. Under
+systemd, Docker, sudo and npm's workspaces, the path of the command or of FILE must lead through the
+link. An absolute FILE keeps the link in process.argv[1], as under node. The start fails with exit
+code 1 if a worker crashes three times in a row before all have listened or run for --min-uptime.
+The command works as PID 1, and under npm it also stops when npm's shell has died of a signal.
+
+Release folders may link to the directory of a shared Unix socket. While workers listen on it, their
+node:fs skips its deletion, and any other deletion is undone. So no second service can take its
+path.
 
 --strict-ports makes every lost port a fault: a closed one, a failed listen in a worker with no port
 and no jobs, and in a reload, a changed or random port. To close a port on purpose, close it before
 ready(), or open it afterwards. A release that changes its ports must call ready(). If the workers
 have different ports, a reload demands only their number, and those that they share.
 
---hang-timeout takes a debugger's breakpoint for a hang. Until a process has joined, and listens, takes
-jobs or calls ready(), it may block for --ready-timeout. Only with this flag does a reload fail if a
-new process hangs after it has taken over.
+A worker that is blocked for 10 s causes a warning. --hang-timeout kills it, which loses its
+requests and jobs as in a crash. A debugger's breakpoint counts as a hang. Until a process has
+joined, and listens, takes jobs or calls ready(), it may block for --ready-timeout. Only with this
+flag does a reload fail if a new process hangs after it has taken over.
 
 --drain-timeout is for queue jobs, cron runs, singletons and held locks, and not for requests or
-cleanup. It postpones --stop-timeout and the timeouts of gracefulShutdown, the NestJS module and drain,
-but no timer of your own. A session of join needs resume: true or gracefulShutdown. The flag does not
-apply when the whole service stops, nor to the new process of a reload that fails or is overtaken.`,
+cleanup. It postpones --stop-timeout and the timeouts of gracefulShutdown, the NestJS module and
+drain, but no timer of your own. A session of join needs resume: true or gracefulShutdown. The flag
+does not apply when the whole service stops, nor to the new process of a reload that fails or is
+overtaken. A hung process, or a singleton that ignores its signal, uses the whole time. Later
+reloads, scalings and --max-memory may have to wait for it, unless a reload or scale has
+--drain-timeout 0. A process that has closed its channel misses that early end, and is killed after
+--stop-timeout.`,
     options: {
       workers: { value: 'N', help: 'number of processes (one for each available core)' },
       dir: { value: 'DIR', help: 'data directory, which the program gets in VIVARIUM_DIR' },
@@ -79,19 +90,24 @@ apply when the whole service stops, nor to the new process of a reload that fail
     name: 'reload',
     usage: '[options]',
     summary: 'replace the workers of vivarium start without downtime',
-    details: `Each old process stops when its replacement is ready and has run for --min-uptime. The command
-waits for all, and fails with the error of a new process that crashes. It needs permission to write
-to the data directory. If the command is interrupted, the reload goes on. Work that an old process
-had to cut off is named on standard error, and in cutOff with --json; the exit code is still 0.
-Only requests to shared ports and to the servers of gracefulShutdown are counted. Of a process that is
-killed or has closed its channel, the command can only say what it may have cut off.
+    details: `Each old process stops when its replacement is ready and has run for --min-uptime. The command waits
+for all, and fails with the error of a new process that crashes. It needs permission to write to the
+data directory, even if the workers are clients. If the command is interrupted, the reload goes on.
+Work that an old process had to cut off is named on standard error, and in cutOff with --json; the
+exit code is still 0. Only requests to shared ports and to the servers of gracefulShutdown are
+counted. Of a process that is killed or has closed its channel, the command can only say what it may
+have cut off.
 
-Without ready(), a new process needs as many ports as the old one. The reload waits 10 s for each
-former port, consumer, schedule and singleton. It then goes on, and at its end names those that no
-worker has any more. If the program has background work, it waits for --min-uptime once more at its
-end, when the singletons have moved. It waits up to --ready-timeout for a program that is starting.
+Without ready(), a new process needs as many ports as the old one, and the reload waits up to 10 s
+for the former ports, consumers, schedules and singletons. At its end, it names those that no worker
+has any more. If the old process had neither a port nor ready(), the new one is ready once it has
+joined. Without --wait-ready, it only causes a warning if the old process had called ready() and the
+new one has not. A new process that crashes loses the requests that it has taken. If the program has
+background work, the reload waits for --min-uptime once more at its end, when the singletons have
+moved. It waits up to --ready-timeout for a program that is starting.
 
-A new process may open a new directory only after the former data. If the former process was only a
+A new process that would start with empty data fails the reload, and creates no files.
+It may open a new directory only after the former data. If the former process was only a
 client, it may do so first, except in the default directory, or if an environment variable with its
 connect string is gone. A directory that is opened after the start is not checked, so give it an
 absolute path. A move from or to a server causes a warning, and needs a restart if --dir or
@@ -120,15 +136,19 @@ number lasts until vivarium start ends. Work that is cut off is named, as by rel
 the longest delay of the event loop in the last 10 s, or the length of a block that still lasts.
 RESTARTS does not count reloads. A hung worker is replaced only with --hang-timeout.
 
-The lines below the table, and offers with --json, name each worker's ports and sockets, and up to 100
-of its consumers, schedules, singletons and shards. Ports with exclusive or reusePort are not seen.
+The lines below the table, and offers with --json, name each worker's ports and sockets, and up to
+100 of its consumers, schedules, singletons and shards. Ports with exclusive or reusePort are not
+seen. The closing of port 0 is no fault. Nor is a port that no worker has opened yet, so use
+--wait-ready after a long warm-up. With --json, problem says why a worker is sick, and is otherwise
+null.
 
-The exit code is 1 if a worker is sick: it has been blocked or without a leader for 10 s, is not ready
-after a crash or --ready-timeout, was restarted with other data or three times in five minutes, or has
-exceeded --max-memory. A worker is also sick if it has closed its channel and so its ports, or if it
-takes no jobs and has closed its last port, unless another worker has taken that port over. A port
-counts once a client has connected, after 10 s, if it was open at ready(), or if the former process
-had it. With vivarium start --strict-ports, every port counts at once, and so does a closed channel.
+The exit code is 1 if a worker is sick: it has been blocked or without a leader for 10 s, is not
+ready after a crash or --ready-timeout, was restarted with other data or three times in five
+minutes, or has exceeded --max-memory. A worker is also sick if it has closed its channel and so its
+ports, or if it takes no jobs and has closed its last port, unless another worker has taken that
+port over. A port counts once a client has connected, after 10 s, if it was open at ready(), or if
+the former process had it. With vivarium start --strict-ports, every port counts at once, and so
+does a closed channel.
 
 The exit code is 3 while no program has started. Before its first open, a program is found only if
 its directory is in use, and vivarium start knows it from --dir, --dotenv or its environment.`,
