@@ -32,6 +32,8 @@ export class Offers {
   readonly #openedAt = new Map<string, number>()
   #kept: readonly string[] = []
   #listens = 0
+  /** False in a runtime whose messages do not show the ports. */
+  #hasShownPort = false
 
   constructor(former: Offers | undefined, isStrict: boolean) {
     const kept = former?.kept.filter((port) => former.#isConfirmed(port))
@@ -80,7 +82,7 @@ export class Offers {
 
   /** True if it has listened, but only to test for a free port. */
   get hasOnlyTested(): boolean {
-    if (this.#listens === 0 || this.hasAnnounced || this.child?.isConnected !== true) return false
+    if (!this.#hasShownPort || this.hasAnnounced || this.child?.isConnected !== true) return false
     return this.portCount + this.expected.length === 0
   }
 
@@ -92,6 +94,7 @@ export class Offers {
   onListening(now: number, isLate: boolean): void {
     this.#listens += 1
     this.hasListened = true
+    this.#hasShownPort ||= this.portCount > 0
     const { open, report } = this
     for (const port of without([...this.#openedAt.keys()], open)) this.#openedAt.delete(port)
     const isExtra = isLate && among(this.#kept, open).length > 0

@@ -26,7 +26,7 @@ async function started(options: Partial<WorkersOptions> = {}, flags: Flags = {})
 
 test.serial('the invariants hold under reloads, scalings, faults and stops', async (t) => {
   const met = new Set<string>()
-  for (let seed = 1; seed <= (IS_THOROUGH ? 1000 : 80); seed += 1) {
+  for (let seed = 1; seed <= (IS_THOROUGH ? 1000 : 100); seed += 1) {
     for (const mode of MODES) {
       const { violation, counts } = await simulate(seed, mode)
       t.is(violation, undefined, `seed ${seed} in the ${mode} mode`)
