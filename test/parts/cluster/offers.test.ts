@@ -214,3 +214,67 @@ test.serial('the reason why a worker is not ready names the state of its session
     t.deepEqual(problems(site), [`it is not ready: ${reason}`])
   }
 })
+
+test.serial('a port that opens after ready() may close again, even if strict', async (t) => {
+  const program = (child: ScriptedProcess) =>
+    probe(child.say({ serves: true, listensBeforeReady: 0 }))
+  t.deepEqual(problems(await started(t, program, STRICT)), [null])
+})
+
+test.serial('the ten seconds of a task’s port begin anew each time that it opens', async (t) => {
+  const site = await started(t, listening('port 81'), STRICT)
+  probe(site.child())
+  await site.advance(11_000)
+  site.child().listen('port 80')
+  await site.advance(1000)
+  site.child().ports.pop()
+  t.deepEqual(problems(site), [null])
+})
+
+test.serial('a tested port does not count as lost when the channel closes later', async (t) => {
+  const site = await started(t, (child) => probe(child.say()))
+  site.child().isConnected = false
+  t.deepEqual(problems(site), [null])
+})
+
+test.serial('a failed listen is forgotten when another one succeeds', async (t) => {
+  const site = await started(t, (child) => child.say().listen().listen())
+  site.program = (child) => {
+    child.say().events.onListenError('port 80', 'EADDRINUSE')
+    child.listen()
+  }
+  await site.msOf(t.throwsAsync(site.supervisor.restart(), { message: /on 1 of the 2 ports/ }))
+})
+
+test.serial('after a restart, a port needs as many workers as the new release has', async (t) => {
+  const site = new ScriptedWorkers(t, { workers: 3 }, STRICT)
+  site.program = (child) => {
+    child.say({ serves: true, listensBeforeReady: 1 })
+    if (child.pid !== 6) child.listen('port 80')
+  }
+  await site.started()
+  await reload(site)
+  t.deepEqual(problems(site), [null, null, null])
+  site.child(4).ports = []
+  t.is(problems(site)[0], 'it no longer listens on port 80')
+})
+
+test.serial('a process that is stopping excuses no other one from serving', async (t) => {
+  const site = new ScriptedWorkers(t, { workers: 2 })
+  site.program = (child) => (child.pid === 1 ? child.say().listen() : child.say())
+  await site.started()
+  site.child(1).obeys = false
+  site.child(1).say({ failure: 'full' })
+  site.child(2).exit(1)
+  await site.advance(1000)
+  t.like(site.supervisor.status(), [{ state: 'stopping' }, { state: 'starting' }])
+})
+
+test.serial('a process that was never ready may block for readyTimeout at any time', async (t) => {
+  const site = new ScriptedWorkers(t, { readyTimeout: 20_000 }, { hangMs: 2000 })
+  site.program = undefined
+  void site.supervisor.start()
+  await site.advance(30_000)
+  site.child().beat()
+  t.is(await site.msUntil(() => site.child(1).received.length, 60_000), 21_500)
+})
