@@ -29,7 +29,7 @@ export class DirectoryArchive implements Archive {
   readonly #calls: FileCalls
   readonly #owner: () => Owner | undefined
 
-  /** @param owner Returns the user to whom root gives its files in the data directory, if any. */
+  /** @param owner Returns the user who gets root's new files in the data directory, if any. */
   constructor(
     dir: string,
     calls: FileCalls = new FileCalls(),

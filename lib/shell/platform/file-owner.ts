@@ -30,7 +30,7 @@ function isRoot(): boolean {
 }
 
 /**
- * Returns the user to whom root gives its new files in `dir`: the owner of the databases there or,
+ * Returns the user who gets root's new files in `dir`: the owner of the databases there or,
  * before the first database, of the directory. `undefined` if this process is not root, or keeps
  * its files. It does so if all databases are root's, before the first database of a directory that
  * is anybody's, and in a sticky directory, whose users do not trust each other.
