@@ -124,7 +124,8 @@ export class SupervisedProcess {
     this.isReady = isReady
     if (isReady) this.firstReadyAt ??= this.#context.machine.now()
     const takesJobs = this.report.takesJobs === true && !this.#context.settings.waitsForReady
-    this.#hasLoaded ||= this.report.inSync && (this.serves || takesJobs)
+    const hasJoined = this.report.inSync || this.wasReady
+    this.#hasLoaded ||= hasJoined && (this.serves || takesJobs)
   }
 
   /** Warns of a process that hangs, or kills it. Must be called every `STALL_CHECK_MS`. */

@@ -40,6 +40,10 @@ test.serial('a process that hangs on its port before it is ready is sick', async
   t.is((await simulate(1060, 'strict')).violation, undefined)
 })
 
+test.serial('a process that began to serve without a leader is killed if it hangs', async (t) => {
+  t.is((await simulate(8486, 'default')).violation, undefined)
+})
+
 test.serial('a pause of the whole machine is blamed on no worker', async (t) => {
   const { world, said } = await started({}, { hangMs: 1000 })
   for (let round = 0; round < 20; round += 1) {
