@@ -91,6 +91,8 @@ export class Invariants implements Observer {
     if (child.number > this.keptWorkers()) return
     this.#checkMajority(child)
     const successor = processes.find(({ pid }) => pid === second?.pid)
+    for (const port of successor?.droppedPorts ?? [])
+      if (!child.ports.includes(port)) this.#openedPorts.delete(port)
     const isOlder = child.startedAt < (successor?.startedAt ?? Infinity)
     if (settings.overlaps && child.hasAnnounced && isOlder) this.#checkTakeover(child, successor)
   }

@@ -47,6 +47,8 @@ export class SimulatedProcess implements WorkerProcess {
   ports: readonly string[] = []
   hasJoined = false
   hasAnnounced = false
+  /** The ports that it lacked when it announced readiness, and so has given up on purpose. */
+  droppedPorts: readonly string[] = []
   leaks = false
   /** The main thread does nothing until then. A suspension also stops the replica. */
   blocked: { readonly since: number; until: number; readonly isSuspended: boolean } | undefined
@@ -192,6 +194,7 @@ export class SimulatedProcess implements WorkerProcess {
     }
     if (now >= this.#announceAt && !this.hasAnnounced && this.isConnected) {
       this.hasAnnounced = true
+      this.droppedPorts = PORTS.filter((port) => !this.ports.includes(port))
       this.events.onReadyMessage()
     }
   }
