@@ -91,8 +91,6 @@ export class Invariants implements Observer {
     if (child.number > this.keptWorkers()) return
     this.#checkMajority(child)
     const successor = processes.find(({ pid }) => pid === second?.pid)
-    for (const port of successor?.droppedPorts ?? [])
-      if (!child.ports.includes(port)) this.#openedPorts.delete(port)
     const isOlder = child.startedAt < (successor?.startedAt ?? Infinity)
     if (settings.overlaps && child.hasAnnounced && isOlder) this.#checkTakeover(child, successor)
   }
@@ -174,6 +172,8 @@ export class Invariants implements Observer {
     const listeners = (port: string) => processes.filter(({ ports }) => ports.includes(port))
     for (const port of PORTS) {
       if (listeners(port).length > 0) this.#openedPorts.add(port)
+      else if (processes.some(({ droppedPorts }) => droppedPorts.includes(port)))
+        this.#openedPorts.delete(port)
       if (isExcused || !this.#openedPorts.has(port) || listeners(port).some(answers)) continue
       this.count('steps without an answer')
       // No command can run between the exit of a replaced process and the start of the next.
