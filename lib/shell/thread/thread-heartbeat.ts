@@ -14,16 +14,14 @@ const HEARTBEAT_MS = 1000
 const MISSES_MAX = 5
 
 /**
- * The counter's value while the thread runs, but its replica has long been waiting for the disk.
+ * Starts the heartbeats in the replica's thread. They end with that thread. The counter is negative
+ * while the thread runs, but its replica has long been waiting for the disk.
  */
-const HANGING = -1
-
-/** Starts the heartbeats in the replica's thread. They end with that thread. */
 export function startHeartbeat(flags: Int32Array, isDiskHanging: () => boolean): void {
   let count = 0
   const beat = (): void => {
     count += 1
-    Atomics.store(flags, FLAG_HEARTBEAT, isDiskHanging() ? HANGING : count)
+    Atomics.store(flags, FLAG_HEARTBEAT, isDiskHanging() ? -count : count)
   }
   setInterval(beat, HEARTBEAT_MS).unref()
 }
@@ -38,6 +36,8 @@ export class HeartbeatWatch {
   readonly #timers: Timers
   #timer: unknown
   #seen: number
+  /** The counter when the last message arrived. That message is newer than what the counter says. */
+  #heardAt = 0
   #misses = 0
 
   /** @param onChange Called when `isSilent` has changed. */
@@ -55,6 +55,7 @@ export class HeartbeatWatch {
 
   /** Call it when a message from the replica's thread has arrived, which counts as a heartbeat. */
   heard(): void {
+    this.#heardAt = Atomics.load(this.#flags, FLAG_HEARTBEAT)
     this.#count(0)
   }
 
@@ -67,7 +68,7 @@ export class HeartbeatWatch {
     this.#timer = this.#timers.setTimer(HEARTBEAT_MS, this.#check)
     const before = this.#seen
     this.#seen = Atomics.load(this.#flags, FLAG_HEARTBEAT)
-    if (this.#seen === HANGING) this.#count(MISSES_MAX)
+    if (this.#seen < 0 && this.#seen !== this.#heardAt) this.#count(MISSES_MAX)
     else this.#count(this.#seen === before ? this.#misses + 1 : 0)
   }
 

@@ -63,6 +63,21 @@ test.serial('a thread whose disk hangs is silent at its next heartbeat', async (
   t.is(await time.msUntil(() => !watch.isSilent), 1000)
 })
 
+test.serial('a message ends the silence of a hanging disk before the next heartbeat', async (t) => {
+  const time = new VirtualTime(t)
+  const flags = new Int32Array(FLAGS)
+  let isHanging = true
+  startHeartbeat(flags, () => isHanging)
+  await time.advance(500)
+  const changes: boolean[] = []
+  const watch: HeartbeatWatch = new HeartbeatWatch(flags, () => changes.push(watch.isSilent))
+  await time.advance(1700)
+  isHanging = false
+  watch.heard()
+  await time.advance(10_000)
+  t.deepEqual(changes, [true, false])
+})
+
 test('only a port of the same version of the package attaches a thread', (t) => {
   const portWith = (message: unknown) => {
     const { port1, port2 } = new MessageChannel()
