@@ -11,10 +11,15 @@ const LIBRARY = new URL('../../../module/index.js', import.meta.url).href
 /**
  * Joins, and creates znodes with long names up to a number. Prints how many existed before and
  * exist now, or the error.
+ *
+ * The application's thread holds the same names. With an equal limit, it could run out of memory
+ * first. A flag that is set at run time limits only the threads that start later.
  */
 const PROGRAM = `
+  import { setFlagsFromString } from 'node:v8'
   import { join } from ${JSON.stringify(LIBRARY)}
-  const [dir, count] = process.argv.slice(1)
+  const [dir, count, heapMib] = process.argv.slice(1)
+  setFlagsFromString('--max-old-space-size=' + heapMib)
   const name = 'n'.repeat(4000)
   let [found, resolved, reason] = [0, 0]
   try {
@@ -37,10 +42,10 @@ interface Result {
 }
 
 function run(heapMib: number, dir: string, count: number): Result {
-  const flags = [`--max-old-space-size=${heapMib}`, '--input-type=module', '-e', PROGRAM]
-  const { stdout } = spawnSync(process.execPath, [...flags, dir, String(count)], {
-    encoding: 'utf8',
-  })
+  const flags = ['--max-old-space-size=300', '--input-type=module', '-e', PROGRAM]
+  const args = [...flags, dir, String(count), String(heapMib)]
+  const { stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' })
+  if (stdout === '') throw new Error(stderr)
   return JSON.parse(stdout) as Result
 }
 
