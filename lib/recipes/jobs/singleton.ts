@@ -88,8 +88,8 @@ export type SingletonJob<T, S extends Coordinator = DefaultSession> = (
  *   process runs the job.
  * - The process loses ownership: the job's signal is aborted. Once the job has ended, with any
  *   result, this process stands by again. So two runs of one process never overlap. If a job
- *   ignores its signal, it may overlap with that of another process, unless a step of the clock
- *   alone has caused the loss. Only `token` distinguishes jobs that overlap.
+ *   ignores its signal, it may overlap with that of another process: at once, or a minute after a
+ *   loss that only a step of the clock has caused. Only `token` distinguishes jobs that overlap.
  * - The session ends: when the job has ended, the singleton rejects with `SESSION_EXPIRED` (unless
  *   it resumes), `SESSION_CLOSED` or `REPLICA_FAILED`.
  *

@@ -113,6 +113,16 @@ for (const kind of ['replica', 'client'] as const) {
     t.deepEqual(second.held(), NAMES)
   })
 
+  test(`on a ${kind}, functions that never end keep the others out for only a minute after a step`, async (t) => {
+    const { world, holder, second } = await contest(t, kind)
+    stepClock(holder, HOUR_MS)
+    await world.advance(59_000)
+    t.deepEqual([...second.owners.keys()], [])
+    await world.advance(10_000)
+    // The first process is still a member, and keeps its share of the shards.
+    t.deepEqual(second.held(), NAMES.toSpliced(NAMES.indexOf('shard 1'), 1))
+  })
+
   test(`on a ${kind}, a lost lock is free if no function runs, and after a release or a disposal`, async (t) => {
     const { world, holder, rival } = await rivals(t, kind)
     const paths = ['/acquired', '/released', '/disposed']

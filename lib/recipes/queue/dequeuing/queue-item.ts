@@ -223,7 +223,7 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
   /**
    * Aborted when the item's lock is lost, for example with the session. Another process may then
    * run the item. But if a step of the clock alone has caused the loss, a job of `consume` keeps
-   * others out until it has ended.
+   * others out until it has ended, or for a minute (or a longer session timeout).
    */
   get lost(): AbortSignal {
     this.#hasSignal = true
