@@ -6,9 +6,10 @@ import type { Report } from '../report.js'
 import type { Death } from '../worker-status.js'
 import type { Context, ProcessEvents, WorkerProcess } from './machine.js'
 import { Offers } from './offers.js'
-import { STALL_CHECK_MS } from './stalls.js'
 import { Termination } from './termination.js'
 
+/** The interval of the periodic checks. */
+export const STALL_CHECK_MS = 500
 /** A process that is blocked for this long counts as hung. */
 export const HUNG_MS = 10_000
 
@@ -49,6 +50,8 @@ export class SupervisedProcess {
   #hasLoaded = false
   /** Checks are counted instead of time, so that a pause of the primary is blamed on no worker. */
   #silentChecks = 0
+  /** The number of checks in a row that have found it suspended, and blocking the others. */
+  #stalledChecks = 0
   #hasWarnedOfHang = false
 
   /** @param former The offers of the worker's former process. */
@@ -143,6 +146,16 @@ export class SupervisedProcess {
       this.#hasWarnedOfHang = true
       this.#context.notify('warning', `worker ${number} hangs: ${reason}`)
     }
+  }
+
+  /** Kills it after `stallTimeout` of blocking others. Must be called every `STALL_CHECK_MS`. */
+  checkForStall(isBlocking: boolean): void {
+    const stalledMs = this.#stalledChecks * STALL_CHECK_MS
+    this.#stalledChecks = isBlocking ? this.#stalledChecks + 1 : 0
+    if (!isBlocking || this.isStopping || stalledMs < this.#context.settings.stallMs) return
+    const reason = `process ${this.child?.pid} was stopped, and the other workers had no leader`
+    this.#context.notify('warning', `worker ${this.#owner.number} is replaced: ${reason}`)
+    this.kill(reason)
   }
 
   /** Asks it to take no more work. Resolves when its requests have ended, or it exits. */

@@ -11,7 +11,8 @@ import type { WorkerHealth } from './health.js'
 import type { Cancel, Context, Machine, Notice } from './machine.js'
 import { crashFaultOf, inOrderOfStopping, Pool, timeoutFaultOf } from './pool.js'
 import { Replacements } from './replacements.js'
-import { STALL_CHECK_MS, Stalls } from './stalls.js'
+import { blockersAmong } from './stalls.js'
+import { STALL_CHECK_MS } from './supervised-process.js'
 import type { SupervisedWorker } from './supervised-worker.js'
 
 /** If the start takes longer than this, a warning names the workers that are not ready. */
@@ -40,11 +41,12 @@ export class Supervisor {
     this.#context = { machine, settings, notify }
     this.#pool = new Pool(this.#context, onStatus)
     this.#replacements = new Replacements(this.#pool, this.#context)
-    const stalls = new Stalls(settings.stallMs, (pids) => machine.stoppedAmong(pids))
     this.#cancelChecks = machine.every(STALL_CHECK_MS, () => {
-      for (const { process } of this.#pool.workers) process.checkForHang()
+      const processes = this.#pool.workers.map(({ process }) => process)
+      for (const process of processes) process.checkForHang()
       this.#pool.observe()
-      if (settings.stallMs !== Infinity) this.#killStalled(stalls)
+      const blockers = settings.stallMs === Infinity ? [] : blockersAmong(processes, machine)
+      for (const process of processes) process.checkForStall(blockers.includes(process))
       if (settings.program.memoryBytesMax !== undefined) void this.#replacements.replaceOversized()
     })
   }
@@ -194,20 +196,6 @@ export class Supervisor {
     }
     await pool.shrink(count)
     assert(this.#count === count, 'a scaling must end with the number of workers that it was given')
-  }
-
-  #killStalled(stalls: Stalls): void {
-    const running = this.#pool.workers.flatMap((worker) => {
-      const pid = worker.process.child?.pid
-      return pid === undefined ? [] : [{ worker, pid, report: worker.process.report }]
-    })
-    const due = stalls.due(running)
-    for (const { worker, pid } of running) {
-      if (!due.includes(pid) || worker.state === 'stopping') continue
-      const reason = `process ${pid} was stopped, and the other workers had no leader`
-      this.#context.notify('warning', `worker ${worker.number} is replaced: ${reason}`)
-      worker.process.kill(reason)
-    }
   }
 
   #warnOfWaiting(): void {

@@ -2,39 +2,44 @@
 import { spawn, spawnSync } from 'node:child_process'
 import test from 'ava'
 import { checkWorkersOptions } from '../../../lib/cluster/options.js'
-import { STALL_CHECK_MS, Stalls } from '../../../lib/cluster/supervisor/stalls.js'
+import { blockersAmong } from '../../../lib/cluster/supervisor/stalls.js'
 import type { Running } from '../../../lib/cluster/supervisor/stalls.js'
 import { stoppedAmong } from '../../../lib/cluster/stopped-processes.js'
 import { eventually } from '../../support.js'
 import { IS_PROC_HIDDEN, where } from '../../systems.js'
 import { HAS_SIGNALS } from '../../../lib/shell/platform/system.js'
+import { ScriptedWorkers } from './scripted-workers.js'
 
 const worker = (pid: number, inSync: boolean, ...votes: number[]): Running => {
-  return { pid, report: { inSync, votes } }
+  return { child: { pid }, report: { inSync, votes } }
 }
 const BLOCKED = [worker(1, true, 1), worker(2, false), worker(3, true)]
 
 test('a stopped worker is replaced only if the others cannot go on without it', (t) => {
-  const due = (stopped: number[], workers: Running[]): number[] => {
-    return new Stalls(0, () => stopped).due(workers)
-  }
+  const due = (stopped: number[], workers: Running[]) =>
+    blockersAmong(workers, { stoppedAmong: () => stopped }).map(({ child }) => child?.pid)
   t.deepEqual(due([1, 3], BLOCKED), [1], 'worker 3 has no vote')
   t.deepEqual(due([1], [worker(1, false), worker(2, false)]), [1], 'it was stopped in join')
   t.deepEqual(due([], [worker(1, true, 1), worker(2, false)]), [], 'it is only slow')
   t.deepEqual(due([1], [worker(1, true, 1), worker(2, true, 2), worker(3, false)]), [])
   t.deepEqual(due([1, 2, 3], BLOCKED), [], 'nobody waits for them')
+  const absent = { ...worker(2, false), child: undefined }
+  t.deepEqual(due([1], [worker(1, true, 1), absent]), [], 'the other one has no process')
 })
 
-test('the timeout starts again when a worker continues', (t) => {
-  let stopped = [1, 3]
-  const stalls = new Stalls(2 * STALL_CHECK_MS, () => stopped)
-  const check = (times: number): number[][] =>
-    Array.from({ length: times }, () => stalls.due(BLOCKED))
-  t.deepEqual(check(2), [[], []])
-  stopped = [3]
-  check(1)
-  stopped = [1, 3]
-  t.deepEqual(check(3), [[], [], [1]])
+test.serial('the timeout starts again when a worker continues', async (t) => {
+  const site = await new ScriptedWorkers(t, { workers: 2, stallTimeout: 1000 }).started()
+  site.child(1).say({ inSync: false })
+  site.child(2).say({ votes: [1] })
+  const signalsAfter = async (ms: number, stopped: number[]): Promise<string[]> => {
+    site.machine.stoppedAmong = () => stopped
+    await site.advance(ms)
+    return site.child(2).received
+  }
+  t.deepEqual(await signalsAfter(1000, [2]), [])
+  await signalsAfter(500, [])
+  t.deepEqual(await signalsAfter(1000, [2]), [])
+  t.deepEqual(await signalsAfter(500, [2]), ['SIGKILL'])
 })
 
 test('the option stallTimeout is a time or Infinity', (t) => {
