@@ -36,12 +36,12 @@ export interface Demand {
   readonly portCount: number
   /** How many of them must not get their number from the system. */
   readonly fixedCount: number
+  /** The ports that it must have by name, unless it announces readiness. */
+  readonly ports: readonly string[]
 }
 
 export interface Expected {
   readonly demand?: Demand | undefined
-  /** The ports that `--strict-ports` demands of a process before it takes over. */
-  readonly ports?: readonly string[] | undefined
   /** What the process has closed, and no other one has taken over. */
   readonly lost?: readonly string[]
   /** What the former process has offered, and this one has had little time for. */
@@ -54,7 +54,7 @@ type Flags = Pick<CheckedWorkers, 'waitsForReady' | 'hasStrictPorts'>
 
 export function conditionOf(observed: Observed, expected: Expected, flags: Flags): Condition {
   return {
-    missing: missingOf(observed, expected, flags),
+    missing: missingOf(observed, expected.demand, flags),
     awaited: observed.report.serves === true ? undefined : expected.pending?.[0],
     fault: faultOf(observed, expected, flags),
     doubt: isOnlyDisconnected(observed.offers, flags)
@@ -63,7 +63,11 @@ export function conditionOf(observed: Observed, expected: Expected, flags: Flags
   }
 }
 
-function missingOf(observed: Observed, expected: Expected, flags: Flags): string | undefined {
+function missingOf(
+  observed: Observed,
+  demand: Demand | undefined,
+  flags: Flags,
+): string | undefined {
   const { report, offers } = observed
   if (!report.inSync) return unsyncedOf(report)
   if (flags.waitsForReady) {
@@ -71,8 +75,7 @@ function missingOf(observed: Observed, expected: Expected, flags: Flags): string
       ? undefined
       : "it has not called ready() or process.send('ready'), which --wait-ready requires"
   }
-  const lack =
-    report.serves === true && observed.serves ? undefined : lackOf(observed, expected, flags)
+  const lack = report.serves === true && observed.serves ? undefined : lackOf(observed, demand)
   return lack && (offers.failed ?? lack)
 }
 
@@ -83,11 +86,7 @@ function unsyncedOf({ replica, clientState, data }: Report): string {
   return 'its program has not called open or join, or that call waits'
 }
 
-function lackOf(
-  { offers, serves, isExcused }: Observed,
-  { demand, ports = [] }: Expected,
-  { hasStrictPorts }: Flags,
-): string | undefined {
+function lackOf({ offers, serves, isExcused }: Observed, demand?: Demand): string | undefined {
   if (!serves && (demand?.serves ?? !isExcused))
     return 'it does not listen on a port and has not called ready(), unlike the former process'
   if (demand?.serves !== true) return undefined
@@ -95,7 +94,7 @@ function lackOf(
     return `it listens on ${offers.portCount} of the ${demand.portCount} ports of the former process, and has not called ready()`
   if (offers.open.length < demand.fixedCount)
     return 'it listens on a random port instead of a fixed one: is a variable such as PORT missing?'
-  const others = hasStrictPorts && !offers.hasAnnounced ? without(ports, offers.open) : []
+  const others = offers.hasAnnounced ? [] : without(demand.ports, offers.open)
   if (others.length === 0) return undefined
   return `it does not listen on ${others.join(' and ')}, which --strict-ports requires. If that is on purpose, call ready()`
 }

@@ -27,10 +27,8 @@ const STEADY_MS = 500
 
 interface Overlap {
   readonly predecessor: SupervisedWorker
-  /** The ports of the predecessor that belong to no single process. */
-  readonly ports: readonly string[]
   /** True if the predecessor did not serve yet when the overlap began. */
-  readonly isWarmingUp: boolean
+  isWarmingUp: boolean
   demand: Demand
 }
 
@@ -107,8 +105,8 @@ export class SupervisedWorker {
 
   /** @param expected What only the pool knows. */
   condition(expected?: Expected): Condition {
-    const { demand, ports } = this.overlap ?? {}
-    return conditionOf(this.process, { ...expected, demand, ports }, this.#context.settings)
+    const demand = this.overlap?.demand
+    return conditionOf(this.process, { ...expected, demand }, this.#context.settings)
   }
 
   status(): WorkerStatus {
@@ -142,39 +140,41 @@ export class SupervisedWorker {
   }
 
   /** Starts a process that is to replace that of `predecessor`, and must serve like it. */
-  startBeside(predecessor: SupervisedWorker, ports: readonly string[]): void {
-    const demand = predecessor.#demand
-    this.overlap = { predecessor, ports, isWarmingUp: !demand.serves, demand }
+  startBeside(predecessor: SupervisedWorker, commonPorts: readonly string[]): void {
+    const demand = predecessor.#demandWith(commonPorts)
+    this.overlap = { predecessor, isWarmingUp: !demand.serves, demand }
     this.process.offers.replaced = predecessor.process.offers.expected
     this.start()
   }
 
   /** Demands what a predecessor that was warming up has come to offer, unless that was a test. */
   keepUp(): void {
-    if (this.overlap === undefined) return
-    const { isStopping, offers } = this.overlap.predecessor.process
-    if (this.overlap.demand.serves && !isStopping && offers.hasOnlyTested) {
-      const demand = { ...this.overlap.demand, serves: false }
-      this.overlap = { ...this.overlap, isWarmingUp: false, demand }
+    const { overlap } = this
+    if (overlap === undefined) return
+    const { predecessor, demand: before } = overlap
+    const { isStopping, offers } = predecessor.process
+    if (before.serves && !isStopping && offers.hasOnlyTested) {
+      overlap.demand = { ...before, serves: false }
+      overlap.isWarmingUp = false
       this.process.offers.replaced = []
       return this.onChange()
     }
-    if (!this.overlap.isWarmingUp) return
-    const [before, demand] = [this.overlap.demand, this.overlap.predecessor.#demand]
+    if (!overlap.isWarmingUp) return
+    const demand = predecessor.#demandWith(before.ports)
     if (!demand.serves || (before.serves && before.portCount === demand.portCount)) return
-    this.overlap.demand = demand
+    overlap.demand = demand
     // The probation counts from the time when this process serves too.
     if (this.condition().missing !== undefined) this.process.firstReadyAt = undefined
     this.onChange()
   }
 
-  get #demand(): Demand {
+  #demandWith(ports: readonly string[]): Demand {
     const { serves, offers } = this.process
+    const { portCount, open, lackingCount: lacking } = offers
     if (!this.#context.settings.hasStrictPorts)
-      return { serves, portCount: offers.portCount, fixedCount: 0 }
+      return { serves, portCount, fixedCount: 0, ports: [] }
     // After a crash, the process may still lack some of the worker's ports.
-    const { portCount, open, lackingCount } = offers
-    return { serves, portCount: portCount + lackingCount, fixedCount: open.length + lackingCount }
+    return { serves, portCount: portCount + lacking, fixedCount: open.length + lacking, ports }
   }
 
   /** Ends the overlap. From now on, this worker is restarted like any other. */
