@@ -5,19 +5,13 @@
 import { onAbort } from '../../app/api/abort.js'
 import { refusalError } from '../../app/api/refusal.js'
 import { assert } from '../../core/base/assert.js'
-import { causeOfDeath } from '../worker-status.js'
 import type { WorkerStatus } from '../worker-status.js'
 import type { Condition } from './condition.js'
 import { log } from './machine.js'
 import type { Context } from './machine.js'
 import { ServiceOffers, among, union, without } from './offers.js'
-import { SupervisedWorker } from './supervised-worker.js'
+import { FAILURES_MAX, SupervisedWorker } from './supervised-worker.js'
 
-/**
- * After this many deaths of a worker in a row, calls that wait for it reject. It is still started
- * again.
- */
-const FAILURES_MAX = 3
 /** How long a process that is ready may take for what its predecessor has offered. */
 const OFFER_WAIT_MS = 10_000
 /**
@@ -29,7 +23,7 @@ const FAULT_CHECKS = 2
 
 export interface Wait {
   /** Returns the reason why the wait fails because of that worker. */
-  readonly faultOf: (worker: SupervisedWorker) => string | undefined
+  readonly faultOf?: (worker: SupervisedWorker) => string | undefined
   readonly signal?: AbortSignal | undefined
 }
 
@@ -214,7 +208,7 @@ export class Pool {
       const check = (): void => {
         const message = this.isClosing
           ? 'the workers were closed before the start or restart had finished'
-          : this.workers.map((each) => (each.isRetired ? undefined : faultOf(each))).find(Boolean)
+          : this.workers.map((each) => (each.isRetired ? undefined : faultOf?.(each))).find(Boolean)
         if (signal?.aborted === true) settle(() => reject(signal.reason))
         else if (message) settle(() => reject(refusalError({ code: 'WORKER_FAILED', message })))
         else waitFor(awaited())
@@ -244,8 +238,7 @@ export class Pool {
       log.debug('worker %d is %s (process %s)', status.number, status.state, status.pid ?? 'none')
       const isCrashLoop = status.state === 'waiting' && status.failures === FAILURES_MAX
       // A pending start or restart rejects with the same text.
-      if (isCrashLoop && this.#checks.size === 0)
-        this.#context.notify('warning', describeDeaths(worker))
+      if (isCrashLoop && this.#checks.size === 0) this.#context.notify('warning', worker.deathsText)
       this.#onStatus(status)
     }
     for (const check of this.#checks.keys()) check()
@@ -264,26 +257,4 @@ export function inOrderOfStopping(workers: readonly SupervisedWorker[]): Supervi
 function rankOf({ process: { report } }: SupervisedWorker): number {
   if (report.leads) return 2
   return report.votes.length > 0 ? 1 : 0
-}
-
-/** Returns the fault of a worker that has died at least `limit` times in a row. */
-export function crashFaultOf(
-  worker: SupervisedWorker,
-  limit: number = FAILURES_MAX,
-): string | undefined {
-  if (worker.failures < limit) return undefined
-  const exception = worker.lastDeath?.exception
-  return `${describeDeaths(worker)}; see its output${exception === undefined ? '' : `:\n${exception}`}`
-}
-
-/** Returns the fault of a worker that has not been ready for `readyTimeout`. */
-export function timeoutFaultOf(worker: SupervisedWorker, context: Context): string | undefined {
-  const { readyMs } = context.settings
-  if (worker.state !== 'starting' || worker.unchangedMs < readyMs) return undefined
-  return `worker ${worker.number} was not ready within ${readyMs} ms: ${worker.condition().missing}`
-}
-
-function describeDeaths({ number, failures, lastDeath }: SupervisedWorker): string {
-  const times = failures <= 1 ? '' : ` ${failures} times in a row, the last time`
-  return `worker ${number} has died${times} with ${causeOfDeath(lastDeath?.death)}`
 }

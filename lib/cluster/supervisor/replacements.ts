@@ -8,7 +8,7 @@ import { canSpare } from '../report.js'
 import type { Context } from './machine.js'
 import { union, without } from './offers.js'
 import type { Offers } from './offers.js'
-import { crashFaultOf, inOrderOfStopping, openIn, timeoutFaultOf } from './pool.js'
+import { inOrderOfStopping, openIn } from './pool.js'
 import type { Pool, Wait } from './pool.js'
 import type { SupervisedWorker } from './supervised-worker.js'
 
@@ -123,7 +123,7 @@ export class Replacements {
     const { process, lastDeath, number } = worker
     // With overlap the old process still serves, and a further attempt would only fail requests.
     const limit = settings.overlaps && lastDeath && lastDeath.startedAt >= start ? 0 : undefined
-    const failure = crashFaultOf(worker, limit) ?? timeoutFaultOf(worker, this.#context)
+    const failure = worker.startFault(settings.readyMs, limit)
     if (failure !== undefined) return failure
     const { fault } = this.#pool.conditionOfNew(worker)
     process.faultSince = fault === undefined ? undefined : (process.faultSince ?? machine.now())
@@ -180,10 +180,7 @@ export class Replacements {
         union(...this.#offers.map(({ report }) => report.work ?? (report.inSync ? work : []))),
       )
     const awaited = (): string | undefined => without(closed(), kept)[0] ?? ended()[0]
-    await this.#pool.until(() => (machine.now() < end ? awaited() : undefined), {
-      signal,
-      faultOf: () => undefined,
-    })
+    await this.#pool.until(() => (machine.now() < end ? awaited() : undefined), { signal })
     for (const port of closed()) notify('note', `no worker listens on ${port} any more`)
     for (const name of ended()) notify('note', `no worker runs ${name} any more`)
   }
@@ -327,7 +324,7 @@ export class Replacements {
     successor.process.child?.send({ act: 'ping' })
     return this.#pool.until(() => (hasAnswered() ? undefined : `${loop} to answer`), {
       faultOf: (worker) =>
-        faultOf(worker) ?? (this.#context.machine.now() < deadline ? undefined : blocked),
+        faultOf?.(worker) ?? (this.#context.machine.now() < deadline ? undefined : blocked),
       signal,
     })
   }

@@ -16,6 +16,8 @@ import type { Cancel, Context } from './machine.js'
 import { RestartHistory } from './restart-history.js'
 import { SupervisedProcess } from './supervised-process.js'
 
+/** After this many deaths in a row, calls that wait for a worker reject. It is still restarted. */
+export const FAILURES_MAX = 3
 const RETRY_MS_MIN = 100
 /**
  * If a worker was ready for this long, its count of consecutive deaths is reset. If its process
@@ -107,6 +109,20 @@ export class SupervisedWorker {
   condition(expected?: Expected): Condition {
     const demand = this.overlap?.demand
     return conditionOf(this.process, { ...expected, demand }, this.#context.settings)
+  }
+
+  get deathsText(): string {
+    const times = this.failures <= 1 ? '' : ` ${this.failures} times in a row, the last time`
+    return `worker ${this.number} has died${times} with ${causeOfDeath(this.lastDeath?.death)}`
+  }
+
+  /** Returns a reason if it has died `deathsMax` times in a row, or was not ready for `readyMs`. */
+  startFault(readyMs: number, deathsMax: number = FAILURES_MAX): string | undefined {
+    const exception = this.lastDeath?.exception
+    if (this.failures >= deathsMax)
+      return `${this.deathsText}; see its output${exception === undefined ? '' : `:\n${exception}`}`
+    if (this.state !== 'starting' || this.unchangedMs < readyMs) return undefined
+    return `worker ${this.number} was not ready within ${readyMs} ms: ${this.condition().missing}`
   }
 
   status(): WorkerStatus {

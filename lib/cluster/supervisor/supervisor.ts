@@ -9,7 +9,8 @@ import type { WorkerStatus } from '../worker-status.js'
 import { healthOf } from './health.js'
 import type { WorkerHealth } from './health.js'
 import type { Cancel, Context, Machine, Notice } from './machine.js'
-import { crashFaultOf, inOrderOfStopping, Pool, timeoutFaultOf } from './pool.js'
+import { inOrderOfStopping, Pool } from './pool.js'
+import type { Wait } from './pool.js'
 import { Replacements } from './replacements.js'
 import { blockersAmong } from './stalls.js'
 import { STALL_CHECK_MS } from './supervised-process.js'
@@ -96,7 +97,7 @@ export class Supervisor {
     const cancelWarning = machine.after(WARN_AFTER_MS, () => this.#warnOfWaiting())
     try {
       this.#grow(settings.workers)
-      const wait = { faultOf: crashFaultOf, signal: settings.signal }
+      const wait: Wait = { faultOf: (each) => each.startFault(Infinity), signal: settings.signal }
       await pool.until(() => pool.workers.find((each) => !this.#hasStarted(each))?.awaited, wait)
       this.#isStarting = false
       return this.reports
@@ -184,9 +185,7 @@ export class Supervisor {
     const isUp = (worker: SupervisedWorker): boolean =>
       worker.number <= before || (worker.hasPassedProbation && !pool.mayStillServe(worker))
     const faultOf = (worker: SupervisedWorker): string | undefined =>
-      worker.number <= before
-        ? undefined
-        : (crashFaultOf(worker) ?? timeoutFaultOf(worker, this.#context))
+      worker.number <= before ? undefined : worker.startFault(this.#context.settings.readyMs)
     try {
       this.#grow(count)
       await pool.until(() => pool.workers.find((each) => !isUp(each))?.awaited, { faultOf })
