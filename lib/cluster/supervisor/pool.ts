@@ -27,38 +27,39 @@ export interface Wait {
   readonly signal?: AbortSignal | undefined
 }
 
-export interface Awaited {
+interface Waiting {
   /** Completes the words "waits for". */
-  readonly what: string
+  readonly awaited: string
   readonly since: number
 }
 
 export class Pool {
-  /** The time for running jobs that a replaced or surplus process gets, before `stopTimeout`. */
-  drainMs: number
   isClosing = false
   /** In the order of their numbers. While two processes overlap, the older one comes first. */
   workers: readonly SupervisedWorker[] = []
   readonly offers: ServiceOffers = new ServiceOffers(() => this.#staying)
+  /** The pending calls that have their own time for jobs, oldest first. */
+  readonly drains: Set<{ readonly drainMs: number }> = new Set()
   readonly #context: Context
   readonly #onStatus: (status: WorkerStatus) => void
   /** The pending calls of `until`. */
-  readonly #checks = new Map<() => void, Awaited>()
+  readonly #checks = new Map<() => void, Waiting>()
   readonly #reported = new WeakMap<SupervisedWorker, string>()
 
   constructor(context: Context, onStatus: (status: WorkerStatus) => void) {
-    this.drainMs = context.settings.drainMs
     this.#context = context
     this.#onStatus = onStatus
   }
 
+  /** The time for running jobs that a replaced or surplus process gets, before `stopTimeout`. */
+  get drainMs(): number {
+    return ([...this.drains].at(-1) ?? this.#context.settings).drainMs
+  }
+
   /** What the pending calls and the stopping processes wait for. */
-  get awaited(): Awaited[] {
+  get waits(): Waiting[] {
     const stops = this.workers.flatMap(({ process }) => process.termination ?? [])
-    return [
-      ...this.#checks.values(),
-      ...stops.map(({ awaited, since }) => ({ what: awaited, since })),
-    ]
+    return [...this.#checks.values(), ...stops]
   }
 
   /** Adds a worker without starting it. */
@@ -215,9 +216,9 @@ export class Pool {
       }
       const waitFor = (what: string | undefined): void => {
         if (what === undefined) return settle(resolve)
-        if (what === this.#checks.get(check)?.what) return
+        if (what === this.#checks.get(check)?.awaited) return
         log.debug('waits for %s', what)
-        this.#checks.set(check, { what, since: machine.now() })
+        this.#checks.set(check, { awaited: what, since: machine.now() })
       }
       const cancelTimer = machine.every(CHECK_MS, check)
       const stopListening = signal === undefined ? undefined : onAbort(signal, check)

@@ -24,8 +24,6 @@ export class Supervisor {
   readonly #pool: Pool
   readonly #replacements: Replacements
   readonly #noticeListeners = new Set<(notice: Notice) => void>()
-  /** The pending calls of `withDrain`, oldest first. */
-  readonly #drains = new Set<{ readonly drainMs: number }>()
   readonly #cancelChecks: Cancel
   /** Resolves when the calls of `scale` so far have settled. */
   #scaled: Promise<unknown> = Promise.resolve()
@@ -86,8 +84,8 @@ export class Supervisor {
   /** Returns what has been awaited for at least `minMs`. Each completes the words "waits for". */
   awaited(minMs: number): string[] {
     const now = this.#context.machine.now()
-    const long = this.#pool.awaited.filter(({ since }) => now - since >= minMs)
-    return [...new Set(long.map(({ what }) => what))]
+    const long = this.#pool.waits.filter(({ since }) => now - since >= minMs)
+    return [...new Set(long.map(({ awaited }) => awaited))]
   }
 
   /** Resolves with the reports of the workers when all are ready. After a failure, call `close`. */
@@ -124,14 +122,12 @@ export class Supervisor {
   async withDrain(drainMs: number | undefined, run: () => Promise<void>): Promise<void> {
     if (drainMs === undefined) return run()
     const own = { drainMs }
-    this.#drains.add(own)
-    this.#pool.drainMs = drainMs
+    this.#pool.drains.add(own)
     this.#pool.limitDrains(drainMs)
     try {
       await run()
     } finally {
-      this.#drains.delete(own)
-      this.#pool.drainMs = ([...this.#drains].at(-1) ?? this.#context.settings).drainMs
+      this.#pool.drains.delete(own)
     }
   }
 
