@@ -20,7 +20,7 @@ export class FormerData {
   /** For each worker, its last process. */
   readonly #last = new Map<number, TrackedProcess>()
   /** For each of the first workers, how much data it needed to start. It may open more later. */
-  #counts: ReadonlyMap<number, number> | undefined
+  #counts: ReadonlyMap<number, number> = new Map()
 
   /** Call it when the first workers have started. */
   pin(): void {
@@ -29,7 +29,7 @@ export class FormerData {
 
   /** The result counts as running from its first `onOpened` until `onExit`. */
   track(number: number): TrackedProcess {
-    return { number, former: this.#counts === undefined ? [] : this.#dataOf(number), opened: [] }
+    return { number, former: this.#dataOf(number), opened: [] }
   }
 
   /** A directory may be founded anew if it was emptied while no process had its data. */
@@ -67,18 +67,16 @@ export class FormerData {
 
   /** A worker that a scaling adds needs the data that all first workers share. */
   #dataOf(number: number): readonly OpenedData[] {
-    const count = this.#counts?.get(number)
+    const count = this.#counts.get(number)
     if (count !== undefined) {
       const { former = [], opened = [] } = this.#oldestOf(number) ?? this.#last.get(number) ?? {}
       // A release may have put other data before the former data.
       const lastFormer = opened.findLastIndex((data) => without([data], former).length === 0)
       return opened.slice(0, Math.max(count, lastFormer + 1))
     }
-    const [first = [], ...others] = Array.from(this.#counts?.keys() ?? [], (each) =>
-      this.#dataOf(each),
-    )
-    const hasOwnData = others.length === 0 ? [] : others.flatMap((data) => without(first, data))
-    return without(first, hasOwnData)
+    const [first = [], ...others] = [...this.#counts.keys()].map((each) => this.#dataOf(each))
+    const own = others.flatMap((data) => without(first, data))
+    return without(first, own)
   }
 
   #oldestOf(number: number): TrackedProcess | undefined {

@@ -15,6 +15,7 @@ export const HUNG_MS = 10_000
 
 export interface Owner extends Pick<ProcessEvents, 'onExit'> {
   readonly number: number
+  readonly startedAt: number
   readonly hasPassedProbation: boolean
   onChange(): void
   onMove(): void
@@ -45,7 +46,6 @@ export class SupervisedProcess {
   readonly #owner: Owner
   readonly #context: Context
   readonly #requestsEnded = new Deferred<void>()
-  #startedAt = 0
   /** True once it has loaded its program: it has joined, and serves or takes jobs. */
   #hasLoaded = false
   /** Checks are counted instead of time, so that a pause of the primary is blamed on no worker. */
@@ -97,7 +97,6 @@ export class SupervisedProcess {
   launch(): void {
     const [owner, { offers }, { machine, notify }] = [this.#owner, this, this.#context]
     const onWarning = (text: string): void => notify('warning', `worker ${owner.number} ${text}`)
-    this.#startedAt = machine.now()
     offers.child = machine.launch(owner.number, {
       onReport: (report) => this.#onReport(report),
       onHeartbeat: (heartbeat) => this.#onHeartbeat(heartbeat),
@@ -190,7 +189,7 @@ export class SupervisedProcess {
     const { hangMs, readyMs } = this.#context.settings
     if (this.#hasLoaded) return hangMs
     if (!this.wasReady) return Math.max(hangMs, readyMs)
-    return this.#context.machine.now() - this.#startedAt < readyMs ? Infinity : hangMs
+    return this.#context.machine.now() - this.#owner.startedAt < readyMs ? Infinity : hangMs
   }
 
   #onHeartbeat(heartbeat: Heartbeat): void {

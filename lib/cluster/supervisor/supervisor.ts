@@ -20,6 +20,8 @@ import type { SupervisedWorker } from './supervised-worker.js'
 const WARN_AFTER_MS = 10_000
 
 export class Supervisor {
+  /** True until `start` has succeeded. */
+  isStarting = true
   readonly #context: Context
   readonly #pool: Pool
   readonly #replacements: Replacements
@@ -27,7 +29,6 @@ export class Supervisor {
   readonly #cancelChecks: Cancel
   /** Resolves when the calls of `scale` so far have settled. */
   #scaled: Promise<unknown> = Promise.resolve()
-  #isStarting = true
 
   constructor(
     machine: Machine,
@@ -67,11 +68,6 @@ export class Supervisor {
     return this.#pool.workers.map((worker) => healthOf(worker, this.#pool, this.#context))
   }
 
-  /** True until `start` has succeeded. */
-  get isStarting(): boolean {
-    return this.#isStarting
-  }
-
   /** The latest report of each worker. */
   get reports(): Report[] {
     return this.#pool.workers.map(({ process }) => process.report)
@@ -97,7 +93,7 @@ export class Supervisor {
       this.#grow(settings.workers)
       const wait: Wait = { faultOf: (each) => each.startFault(Infinity), signal: settings.signal }
       await pool.until(() => pool.workers.find((each) => !this.#hasStarted(each))?.awaited, wait)
-      this.#isStarting = false
+      this.isStarting = false
       return this.reports
     } finally {
       cancelWarning()
