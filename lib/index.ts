@@ -6,6 +6,13 @@ export type { OpenOptions } from './open/open-options.js'
 export type { ErrorContext } from './app/session/service.js'
 export type { Shared } from './open/shared.js'
 export type { Running } from './open/background.js'
+export type {
+  CompletedJobEvent,
+  FailedJobEvent,
+  JobEvent,
+  QueueWorker,
+  QueueWorkerEvents,
+} from './open/queue-worker.js'
 export type { SharedLimit, SharedLimitOptions } from './open/shared-limit.js'
 export type {
   SharedDeadLetter,

@@ -77,7 +77,15 @@ export async function deliver(
   context: ErrorContext,
   call: () => unknown,
 ): Promise<void> {
-  if (!isListening(service, context)) return
+  if (isListening(service, context)) await callListener(service, context, call)
+}
+
+/** Like `deliver`, for the event of a job, which may end during a drain. */
+export async function callListener(
+  service: OpenService,
+  context: ErrorContext,
+  call: () => unknown,
+): Promise<void> {
   const end = beginCall(service, context, listenerJob(context))
   await service.guard(context, call)
   end()

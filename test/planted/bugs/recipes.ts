@@ -258,7 +258,7 @@ export const RECIPES: readonly Bug[] = [
     description: 'a dead letter does not free its id',
     edits: [
       [
-        'recipes/queue/dequeuing/queue-item.js',
+        'recipes/queue/dequeuing/locked-item.js',
         '=> [ ...removalWithMarkersOf(locked),',
         "=> [...removalWithMarkersOf(locked).filter(({ path }) => !path.includes('/id=')),",
       ],

@@ -34,8 +34,8 @@ import { showPresence } from './presence.js'
 import { Claim } from '../index/claim.js'
 import { indexOf } from '../index/queue-index.js'
 import type { QueueIndex, Waiter } from '../index/queue-index.js'
-import { completionOf } from '../dequeuing/queue-item.js'
-import type { QueueItem } from '../dequeuing/queue-item.js'
+import { completionOf } from '../dequeuing/locked-item.js'
+import type { AttemptListener, QueueItem } from '../dequeuing/queue-item.js'
 import { lockItems } from '../dequeuing/dequeue.js'
 import { fetchDeadLetterReason, isFinalAttempt, mustRunAlone, storeFailure } from './retries.js'
 import type { RetryRules } from './retries.js'
@@ -80,6 +80,7 @@ export interface ConsumePlan extends Job {
    */
   readonly context: CallerContext
   readonly late: LateResults
+  readonly listener: AttemptListener | undefined
   /** Set with `keepCompleted`. */
   readonly results: ResultWriter | undefined
   /** Puts the jobs of the queue's schedules until the returned function is called. */
@@ -434,7 +435,7 @@ export class ConsumeLoop {
    * shares that round trip.
    */
   async #work(item: Item, isAlone: boolean): Promise<void> {
-    item.keepContext()
+    item.runIn(this.#plan)
     let storing: Promise<unknown> | undefined
     try {
       const { rules, late } = this.#plan
@@ -447,7 +448,8 @@ export class ConsumeLoop {
         await item.requeue().catch(this.#unlessHarmless)
       const mayRun = !isDone && item.held && !item.wasCancelled()
       const outcome = mayRun ? await this.#process(item) : (success ?? withoutRecord)
-      if (item.held) storing = this.#store(item, outcome).catch(this.#unlessHarmless)
+      if (typeof outcome !== 'function') storing = this.#onFailure(item, outcome.error)
+      else if (item.held) storing = this.#complete(item, outcome).catch(this.#unlessHarmless)
     } finally {
       this.#ended += 1
       this.#sendSoon()
@@ -475,33 +477,45 @@ export class ConsumeLoop {
     const reason = await fetchDeadLetterReason(rules, item.place.claim)
     if (reason !== undefined && item.held) {
       logJob(item.place.claim, 'is given up: %s', reason)
-      const report = (): void => this.#plan.onError(new Error(reason), item)
-      await item.bury(reason).then(report, this.#unlessHarmless)
+      const report = (isDead: boolean): void => {
+        const error = new Error(reason)
+        this.#plan.onError(error, item)
+        if (isDead) this.#plan.listener?.onFailed(item, error, true)
+      }
+      await item.storeDeadLetter(reason).then(report, this.#unlessHarmless)
     } else if (!isAlone) await item.requeue().catch(this.#unlessHarmless)
   }
 
-  /**
-   * Stores the result of an attempt: removes the item, unlocks it, counts the failure, or makes the
-   * item a dead letter.
-   */
-  #store(item: Item, outcome: Outcome): Promise<unknown> {
+  #complete(item: Item, complete: Complete): Promise<unknown> {
     if (item.wasCancelled()) return item.done()
-    if (typeof outcome === 'function') {
-      this.#leaving.push(item.place.claim.entry)
-      // A later put of the same id must come after this write.
-      const hasId = item.place.claim.item.idMarker !== undefined
-      return item.settle(() =>
-        outcome((record) => this.#write(completionOf(item.place).concat(record), hasId)),
-      )
-    }
-    const { rules } = this.#plan
-    const attempts = item.place.metadata.attempts ?? rules?.attempts
+    this.#leaving.push(item.place.claim.entry)
+    // A later put of the same id must come after this write.
+    const hasId = item.place.claim.item.idMarker !== undefined
+    return item.settle(() =>
+      complete((record) => this.#write(completionOf(item.place).concat(record), hasId)),
+    )
+  }
+
+  /** Stores and reports a failed attempt, unless the job has stored a result itself. */
+  async #onFailure(item: Item, error: unknown): Promise<void> {
+    if (item.isSettled()) return
+    const isDead = item.held && (await this.#storeFailure(item, error).catch(this.#unlessHarmless))
+    if (!item.wasCancelled()) this.#plan.listener?.onFailed(item, error, isDead === true)
+  }
+
+  /**
+   * Unlocks the item, counts the failure, or makes the item a dead letter. Resolves with true only
+   * in the last case.
+   */
+  #storeFailure(item: Item, error: unknown): Promise<unknown> {
+    if (item.wasCancelled()) return item.done()
+    const attempts = item.attemptsMax()
     if (attempts === undefined) return item.requeue()
     if (log.isEnabled)
       logJob(item.place.claim, 'has used %d of %d attempts', item.attempt, attempts)
-    if (item.attempt < attempts) return storeFailure(item, outcome.error, this.#plan, this.#write)
+    if (item.attempt < attempts) return storeFailure(item, error, this.#plan, this.#write)
     this.#leaving.push(item.place.claim.entry)
-    return item.bury(outcome.error)
+    return item.storeDeadLetter(error)
   }
 
   /**
@@ -522,14 +536,17 @@ export class ConsumeLoop {
 
   /** Calls the job function. Never rejects. */
   async #process(item: Item): Promise<Outcome> {
-    const { late, rules, resumes } = this.#plan
+    const { late, listener, resumes } = this.#plan
     this.#index.free.onRun(item.place.claim.entry)
     if (log.isEnabled) logJob(item.place.claim, 'starts attempt %d', item.attempt)
     item.keepLock()
     try {
       const result = await callJob(this.#plan, item)
       item.stopKeepingLock()
-      const complete = this.#plan.results?.prepare(item, result) ?? withoutRecord
+      const write = this.#plan.results?.prepare(item, result) ?? withoutRecord
+      const complete: Complete = listener
+        ? (remove) => write(remove).then(() => listener.onCompleted(item))
+        : write
       if (log.isEnabled) logJob(item.place.claim, 'has finished attempt %d', item.attempt)
       this.#index.retries.onOwnSuccess()
       const lapse = item.lapse()
@@ -547,8 +564,7 @@ export class ConsumeLoop {
       if (hasLapsed) await this.#unlessEnding(late.onFailure(item.place))
       // Throwing is a normal way to stop the work on a lost item, and must not end the loop.
       const isLost = resumes && !item.held && item.lost.aborted
-      if (rules === undefined && item.place.metadata.attempts === undefined && !isLost)
-        this.#fail(error)
+      if (item.attemptsMax() === undefined && !isLost) this.#fail(error)
       return { error }
     }
   }

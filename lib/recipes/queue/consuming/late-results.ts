@@ -14,7 +14,7 @@ import { withTimeout } from '../../common/timeouts.js'
 import { fetchZnode, unlessGone } from '../../common/reads.js'
 import { multiInFolders } from '../znodes/queue-folders.js'
 import { recordSurvival, markerDeletions, unlockedCheck } from '../znodes/queue-format.js'
-import type { LockedItem } from '../dequeuing/queue-item.js'
+import type { LockedItem } from '../dequeuing/locked-item.js'
 import type { Complete } from '../outcomes/result-writer.js'
 
 /**

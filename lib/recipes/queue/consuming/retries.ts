@@ -30,8 +30,9 @@ import {
   pathIn,
   overrideName,
 } from '../znodes/queue-format.js'
-import { unlockingOf, unreplacedCheck } from '../dequeuing/queue-item.js'
-import type { LockedItem, QueueItem } from '../dequeuing/queue-item.js'
+import { unlockingOf, unreplacedCheck } from '../dequeuing/locked-item.js'
+import type { LockedItem } from '../dequeuing/locked-item.js'
+import type { QueueItem } from '../dequeuing/queue-item.js'
 import { backoffMs } from '../znodes/backoff.js'
 import { logJob } from '../queue-log.js'
 

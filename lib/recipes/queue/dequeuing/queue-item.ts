@@ -1,86 +1,47 @@
-/**
- * `QueueItem`, the handle of a locked item, and the writes that end an attempt: completion, requeue
- * and dead-lettering.
- *
- * Besides its lock, an item can have markers (the index entries of its id and key; the first stores
- * the job metadata), a delivery record (which counts as a crash if it is left behind), an error
- * record and backoff overrides. znodes/queue-format.ts describes them. A `put` with `replace`
- * raises the first marker's version, so a result that checks that version fails, and the replaced
- * item stays in the queue.
- */
-import { codeOf, reasonOf } from '../../../core/base/kind.js'
-import { joinPath, nameOf } from '../../../core/protocol/path.js'
-import { implicitParentOptions } from '../../../core/protocol/retention.js'
+/** `QueueItem`, the handle of a locked item. locked-item.ts has the writes that end its attempt. */
+import { codeOf } from '../../../core/base/kind.js'
+import { nameOf } from '../../../core/protocol/path.js'
 import { ZooKeeperError } from '../../../core/protocol/zookeeper-error.js'
 import { onAbort } from '../../../app/api/abort.js'
-import { checkSameZnode, op } from '../../../app/api/op.js'
-import type { Op } from '../../../app/api/op.js'
-import { INTERRUPTED, ignoring } from '../../../app/api/ignored-errors.js'
+import { op } from '../../../app/api/op.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import type { DefaultSession } from '../../../app/session/any-session.js'
-import { isStateAbove } from '../../common/budgets.js'
-import { fetchStat, peekStat } from '../../common/reads.js'
-import { deleteOwn } from '../../common/contender-znodes.js'
+import { dateOf } from '../../common/date.js'
+import { peekStat } from '../../common/reads.js'
 import { Ownership } from '../../common/ownership.js'
-import type { Claim } from '../index/claim.js'
 import { awaitDelay } from '../index/delay-scheduler.js'
-import { multiInFolders, multiInReserve } from '../znodes/queue-folders.js'
-import {
-  DEAD_LETTERS,
-  truncated,
-  deadLetterCreation,
-  failureOf,
-  itemCreation,
-  parkingLockCreation,
-  parseItemName,
-  metadataText,
-  markerDeletions,
-  markerPathsOf,
-  idAndKeyOf,
-} from '../znodes/queue-format.js'
-import type { FoundMetadata } from '../znodes/queue-folders.js'
-import type { Failure, ItemStat } from '../znodes/queue-format.js'
-import { argumentError } from '../../../app/api/arguments.js'
-import { warn } from '../../../app/api/warning.js'
+import { itemCreation, parseItemName, metadataText, idAndKeyOf } from '../znodes/queue-format.js'
 import { log, logJob } from '../queue-log.js'
-import { fetchIsCancelled } from '../znodes/outcome-format.js'
+import {
+  bury,
+  completionOf,
+  createdAtOf,
+  isCancelled,
+  learnVersion,
+  parkIfTooLarge,
+  releaseCancelled,
+  removalOf,
+  removeDeliveryRecord,
+  unlock,
+  unlockingOf,
+  unreplacedCheck,
+  writeInReserve,
+} from './locked-item.js'
+import type { LockedItem } from './locked-item.js'
 import { ProgressWriter, encodeProgress } from './progress.js'
 import { requeueDelayMs } from './requeue-options.js'
 import type { RequeueOptions } from './requeue-options.js'
 
-/**
- * A longer error is truncated before it may use the reserve, the space that remains when the tree
- * has reached its size limit.
- */
-const RESERVED_ERROR_LENGTH_MAX = 700
-/** The length to which an error is truncated if the item's data almost fills a request. */
-const ERROR_LENGTH_MIN = 50
-/** If the tree uses more than this share of its size limit, new dead letters get no stack trace. */
-const STACKS_STATE_SHARE = 0.5
+/** Learns how the attempts of a consumer end, once that is stored. Its methods must not throw. */
+export interface AttemptListener {
+  onCompleted(item: QueueItem<Coordinator>): void
+  onFailed(item: QueueItem<Coordinator>, error: unknown, isDead: boolean): void
+}
 
-/** Everything that is known about an item at the moment when it was locked. */
-export interface LockedItem extends FoundMetadata {
-  readonly claim: Claim
-  /** The path of the lock. */
-  readonly lock: string
-  /** The czxid of the lock. */
-  readonly lockZxid: number
-  /** The ctime of the lock. */
-  readonly lockedAt: number
-  /** The fencing token: a zxid that no other lock has as its token. */
-  readonly token: number
-  /** The item's index among those that its batch has offered. */
-  readonly position: number
-  /** The path of the delivery record; `undefined` if crashes are not counted. */
-  readonly delivery: string | undefined
-  /** True if the delivery record exists only after the session has crashed or expired. */
-  readonly hasWill: boolean
-  /** The item's stat when it was locked. */
-  readonly stat: ItemStat
-  /** The number of times that a consumer has failed with the item. */
-  readonly failures: number
-  /** The item's data. The consumer gets a copy, which it may change. */
-  readonly stored: Buffer
+/** What an item knows of the `consume` call that runs it. */
+interface ItemConsumer {
+  readonly rules: { readonly attempts: number } | undefined
+  readonly listener: AttemptListener | undefined
 }
 
 /**
@@ -107,6 +68,7 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
   #isCancelled = false
   #hasEnded = false
   #progress: ProgressWriter | undefined
+  #consumer: ItemConsumer | undefined
   readonly #endJob: () => void
 
   /** @internal Called only by `Queue`. */
@@ -211,6 +173,32 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
   }
 
   /**
+   * True if a failure of this attempt makes the item a dead letter, because its `attempts` are used
+   * up. It is false for an item of `takeLocked`. Assigning to this property changes nothing in the
+   * queue.
+   */
+  get isLastAttempt(): boolean {
+    return this.attempt >= (this.attemptsMax() ?? Infinity)
+  }
+
+  set isLastAttempt(value: boolean) {
+    assign(this, 'isLastAttempt', value)
+  }
+
+  /**
+   * The time of the `put`, by the leader's clock. For an item without an id and a key, it is reset
+   * when a delay ends and by a `requeue` that moves it. Assigning to this property changes nothing
+   * in the queue.
+   */
+  get createdAt(): Date {
+    return dateOf(createdAtOf(this.place))
+  }
+
+  set createdAt(value: Date) {
+    assign(this, 'createdAt', value)
+  }
+
+  /**
    * True while no other process can have the item. Once false, it stays false, even if the session
    * survives.
    */
@@ -276,9 +264,23 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
     return isKnown ? claim.session.local.getDataSync(this.path).data : stored
   }
 
-  /** Makes the signals abort in the present async context. Used only by `Queue`. @internal */
-  keepContext(): void {
+  /**
+   * Gives the item to a consumer, and makes the signals abort in the present async context. Used
+   * only by `Queue`. @internal
+   */
+  runIn(consumer: ItemConsumer): void {
+    this.#consumer = consumer
     this.#ownership.keepContext()
+  }
+
+  /** `undefined` if failures are not counted. Used only by `Queue`. @internal */
+  attemptsMax(): number | undefined {
+    return this.#consumer && (this.place.metadata.attempts ?? this.#consumer.rules?.attempts)
+  }
+
+  /** True once `settle` has begun to store a result. Used only by `Queue`. @internal */
+  isSettled(): boolean {
+    return this.#isSettling
   }
 
   /** Keeps the lock through a step until `stopKeepingLock`. Used only by `Queue`. @internal */
@@ -356,7 +358,8 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
    */
   async done(): Promise<void> {
     const { place } = this
-    await this.settle(() => place.claim.session.patient.multi(completionOf(place)))
+    const results = await this.settle(() => place.claim.session.patient.multi(completionOf(place)))
+    if (results !== undefined) this.#consumer?.listener?.onCompleted(this)
     if (log.isEnabled) logJob(place.claim, 'was acknowledged with done()')
   }
 
@@ -412,7 +415,13 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
    *   ended the session.
    */
   async bury(error: unknown): Promise<void> {
-    await this.settle(() => bury(this.place, this.storedData(), error))
+    if (await this.storeDeadLetter(error)) this.#consumer?.listener?.onFailed(this, error, true)
+  }
+
+  /** Resolves with false if the item was cancelled or replaced. Used only by `Queue`. @internal */
+  async storeDeadLetter(error: unknown): Promise<boolean> {
+    const write = (): Promise<true> => bury(this.place, this.storedData(), error).then(() => true)
+    return (await this.settle(write)) === true
   }
 
   /** Calls {@link QueueItem.requeue}, for `await using`. Has no effect after `done` or `bury`. */
@@ -432,190 +441,9 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
 }
 
 /**
- * Defines an ordinary own property. Up to 0.3.0 an item had no `id` and no `key`, so programs may
- * assign such properties.
+ * Defines an ordinary own property. In earlier releases an item lacked some properties, so programs
+ * may assign them.
  */
 function assign(item: object, name: string, value: unknown): void {
   Object.defineProperty(item, name, { value, writable: true, enumerable: true, configurable: true })
-}
-
-type HeldLock = Pick<LockedItem, 'claim' | 'lock' | 'lockZxid' | 'delivery' | 'hasWill'>
-
-export function removeDeliveryRecord({
-  claim,
-  delivery,
-  hasWill,
-}: Pick<HeldLock, 'claim' | 'delivery' | 'hasWill'>): void {
-  if (delivery !== undefined && !hasWill)
-    deleteOwn(claim.session, delivery).catch(ignoring('delete a delivery record', INTERRUPTED))
-}
-
-/**
- * Deletes the delivery record and then the lock, so that the next consumer does not count the
- * record as a crash. Never rejects.
- */
-export function unlock(locked: HeldLock): Promise<void> {
-  removeDeliveryRecord(locked)
-  return deleteOwn(locked.claim.session, locked.lock, locked.lockZxid).catch(
-    ignoring('unlock a job', INTERRUPTED),
-  )
-}
-
-/**
- * Updates the index after a replacement, for which a client gets no event. With the old version,
- * the client's next attempt to lock the item would fail, and it would back off. Never rejects.
- */
-async function learnVersion({ session, index, entry, path }: Claim): Promise<void> {
-  const stat = await fetchStat(session, path).catch(ignoring('read the stat of a job', INTERRUPTED))
-  if (stat) index.learn(entry, stat)
-}
-
-/** Never rejects. */
-async function isCancelled({ claim, lock }: HeldLock): Promise<boolean> {
-  const reading = fetchIsCancelled(claim.session, lock)
-  return (await reading.catch(ignoring('read the lock of a job', INTERRUPTED))) === true
-}
-
-/** Lets the next item of the key run, and unlocks. Never rejects. */
-async function releaseCancelled(locked: HeldLock): Promise<undefined> {
-  const { session, queue, item } = locked.claim
-  const deletions = markerPathsOf(queue, { keyMarker: item.keyMarker }).map((path) =>
-    deleteOwn(session, path).catch(ignoring('free the key of a job', INTERRUPTED)),
-  )
-  await Promise.all([...deletions, unlock(locked)])
-}
-
-export function unlockingOf({ lock, delivery, hasWill }: HeldLock): Op[] {
-  return delivery === undefined || hasWill
-    ? [op.delete(lock)]
-    : [op.delete(delivery), op.delete(lock)]
-}
-
-/** Returns the check that fails a multi if a `put` has replaced the item since it was locked. */
-export function unreplacedCheck({ marker }: LockedItem): Op[] {
-  return marker === undefined ? [] : [op.check(marker.path, marker.version)]
-}
-
-/**
- * Deletes the item's znode, its error record and its backoff overrides, provided that the lock
- * still exists.
- */
-function removalOf({ claim, lock, lockZxid }: LockedItem): Op[] {
-  const paths = [claim.path, ...claim.retryPaths]
-  return [checkSameZnode(lock, lockZxid), ...paths.map((path) => op.delete(path))]
-}
-
-/**
- * Like `removalOf`, and also deletes the markers. They come first, so that a replacement fails the
- * multi with `BAD_VERSION`.
- */
-function removalWithMarkersOf(locked: LockedItem): Op[] {
-  const { queue, item } = locked.claim
-  return [...markerDeletions(queue, item, locked.marker?.version), ...removalOf(locked)]
-}
-
-/** Deletes the item with all its znodes. */
-export function completionOf(locked: LockedItem): Op[] {
-  return [...removalWithMarkersOf(locked), ...unlockingOf(locked)]
-}
-
-function writeInReserve(
-  { claim }: HeldLock,
-  ops: readonly Op[],
-): ReturnType<typeof multiInFolders> {
-  return multiInReserve(claim.session, claim.queue, ops, claim.item.isTemporary)
-}
-
-/**
- * A server without the extension for large messages cannot move or rewrite an item that almost
- * fills a request. If the item were unlocked, it would run again at once, endlessly. So it is
- * *parked*: it gets a persistent lock of version 1, and counts as delayed. Always rejects.
- */
-async function parkIfTooLarge(locked: LockedItem, error: unknown): Promise<never> {
-  if (codeOf(error) !== 'DATA_TOO_LARGE') throw error
-  const { claim, lock, lockZxid } = locked
-  const message = `the item ${claim.path} is set aside until runNow, cancel or clear, because it is too large to be moved at this server: ${reasonOf(error)}`
-  const parking = [...unlockingOf(locked), ...parkingLockCreation(lock, message)]
-  await writeInReserve(locked, [
-    checkSameZnode(lock, lockZxid),
-    ...unreplacedCheck(locked),
-    ...parking,
-  ])
-  warn(message)
-  throw argumentError('DATA_TOO_LARGE', message)
-}
-
-/**
- * Makes the item a dead letter, and stores less of the error each time that the write is refused
- * for its size.
- *
- * The unlocking is a separate write, because the leader accepts every multi that does not grow the
- * tree. In one multi, errors could use up the space of the locks and delivery records, until no
- * consumer could create those any more.
- */
-async function bury(locked: LockedItem, data: Buffer, error: unknown): Promise<void> {
-  const { session, queue, item } = locked.claim
-  logJob(locked.claim, 'becomes a dead letter in attempt %d', locked.failures + 1)
-  const metadata = { ...locked.metadata, replaced: undefined, requeued: undefined }
-  const isTight = isStateAbove(session, STACKS_STATE_SHARE)
-  const failure = {
-    ...failureOf(error, locked.failures + 1),
-    ...((isTight || locked.claim.index.hasQuota) && { stack: undefined }),
-    createdAt: (locked.marker ?? locked.stat).ctime,
-    rider: metadataText(metadata) === '' ? undefined : metadata,
-  }
-  const opsFor = (kept: Failure): Op[] => [
-    ...removalWithMarkersOf(locked),
-    ...deadLetterCreation(queue, item, data, locked.token, kept),
-  ]
-  const isLong = failure.error.length > RESERVED_ERROR_LENGTH_MAX
-  const small = isLong ? truncated(failure) : { ...failure, stack: undefined }
-  const onClose = (): void => removeDeliveryRecord(locked)
-  const endJob = session.jobs.begin({ name: `the item ${locked.claim.path}`, onClose })
-  try {
-    const refusal =
-      (await refusalOf(multiInFolders(session, opsFor(failure), item.isTemporary))) &&
-      (await refusalOf(writeInReserve(locked, opsFor(small))))
-    if (typeof refusal === 'string') logJob(locked.claim, 'has no space for its error: %s', refusal)
-    if (refusal === 'QUOTA_EXCEEDED') return await buryWithoutError(locked, data, failure.attempts)
-    if (refusal === 'DATA_TOO_LARGE')
-      await writeInReserve(
-        locked,
-        opsFor({ ...small, error: small.error.slice(0, ERROR_LENGTH_MIN) }),
-      )
-    await unlock(locked)
-  } finally {
-    endJob()
-  }
-}
-
-/**
- * Resolves with the error code if the write is too large for the tree or for a request, and with
- * `undefined` after a success.
- */
-async function refusalOf(writing: Promise<unknown>): Promise<unknown> {
-  try {
-    return void (await writing)
-  } catch (error) {
-    if (codeOf(error) !== 'QUOTA_EXCEEDED' && codeOf(error) !== 'DATA_TOO_LARGE') throw error
-    return codeOf(error)
-  }
-}
-
-/**
- * A dead letter without an error always fits, even with its folder, because the same multi deletes
- * the item and the lock.
- */
-async function buryWithoutError(locked: LockedItem, data: Buffer, attempts: number): Promise<void> {
-  const { session, queue, item } = locked.claim
-  const folder = joinPath(queue, DEAD_LETTERS)
-  const stat = await fetchStat(session, folder)
-  const making = stat === null ? [op.create(folder, '', implicitParentOptions())] : []
-  const letter = deadLetterCreation(queue, item, data, attempts)
-  try {
-    await writeInReserve(locked, [...completionOf(locked), ...making, ...letter])
-  } catch (error) {
-    if (stat !== null || codeOf(error) !== 'NODE_EXISTS') throw error
-    await buryWithoutError(locked, data, attempts)
-  }
 }

@@ -17,7 +17,7 @@ import type { QueueItem } from '../dequeuing/queue-item.js'
 import { logJob } from '../queue-log.js'
 import { COMPLETED, completedPath, completionLine } from '../znodes/outcome-format.js'
 import { idAndKeyOf } from '../znodes/queue-format.js'
-import { completionOf } from '../dequeuing/queue-item.js'
+import { completionOf } from '../dequeuing/locked-item.js'
 import { changeInOrder } from '../producing/call-order.js'
 
 /** Above this share of the tree's size limit, only small records are stored. */

@@ -9,7 +9,8 @@ import {
   storeFailure,
 } from '../../../../lib/recipes/queue/consuming/retries.js'
 import { deleteItem, lockItem, lockItems } from '../../../../lib/recipes/queue/dequeuing/dequeue.js'
-import type { LockedItem, QueueItem } from '../../../../lib/recipes/queue/dequeuing/queue-item.js'
+import type { LockedItem } from '../../../../lib/recipes/queue/dequeuing/locked-item.js'
+import type { QueueItem } from '../../../../lib/recipes/queue/dequeuing/queue-item.js'
 import { Claim } from '../../../../lib/recipes/queue/index/claim.js'
 import { withoutRecord } from '../../../../lib/recipes/queue/outcomes/result-writer.js'
 import { failure, outcomeOf, statOf } from '../scripted-session.js'

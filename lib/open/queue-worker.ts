@@ -1,0 +1,158 @@
+/** The handle of a queue's worker, and its events. */
+import { Listeners } from '../app/api/listeners.js'
+import type { Coordinator } from '../app/session/coordinator.js'
+import type { ErrorContext } from '../app/session/service.js'
+import type { AttemptListener, QueueItem } from '../recipes/queue/dequeuing/queue-item.js'
+import { idAndKeyOf } from '../recipes/queue/znodes/queue-format.js'
+import { callListener } from './background.js'
+import type { Running } from './background.js'
+import type { OpenService } from './open-service.js'
+
+/** The fields that all events of a {@link QueueWorker} have. */
+export interface JobEvent<T> {
+  /** The job's id. A job has one if it comes from `add`, a schedule, or a `put` with an `id`. */
+  readonly id: string | undefined
+  /** The job's `key`, if it was put with one. */
+  readonly key: string | undefined
+  /** The job's value, as it is stored. */
+  readonly value: T
+  /** The number of the attempt, from 1. Crashes do not count. */
+  readonly attempt: number
+}
+
+/** The argument of the event `completed`. */
+export interface CompletedJobEvent<T, Result> extends JobEvent<T> {
+  /**
+   * What the job's function has returned, also without `keepCompleted`. It is `undefined` if the
+   * function has called `item.done()`.
+   */
+  readonly result: Result
+}
+
+/**
+ * The argument of the event `failed`. Its `value` is `undefined` if the job's data is not JSON, or
+ * if `validate` refuses it.
+ */
+export interface FailedJobEvent<T> extends JobEvent<T | undefined> {
+  /**
+   * What the job's function has thrown, or has passed to `item.bury`. After too many crashes, it is
+   * an `Error` that gives their number.
+   */
+  readonly error: unknown
+  /** True if the job is now stored as a dead letter. Otherwise it stays in the queue. */
+  readonly isDead: boolean
+}
+
+/** The events of a {@link QueueWorker}, with their listeners. */
+export interface QueueWorkerEvents<T, Result> {
+  /** A job has succeeded, and its completion is stored. It does not run again. */
+  completed: (job: CompletedJobEvent<T, Result>) => unknown
+  /** An attempt has failed, or crashes have made a job a dead letter. */
+  failed: (job: FailedJobEvent<T>) => unknown
+}
+
+/**
+ * The handle of a worker, from {@link SharedQueue.work}. It stops the worker, and reports what
+ * becomes of the jobs that this worker takes.
+ *
+ * An event is lost if the process or its session ends just after the write. So do in the job's
+ * function whatever must not be lost. A job that is cancelled or requeued causes no event.
+ *
+ * @typeParam T The value of a job.
+ * @typeParam Result What the job's function returns, as stated with `withResults`.
+ */
+export interface QueueWorker<T = unknown, Result = unknown> extends Running {
+  /**
+   * Adds a listener for the event `completed` or `failed`. The next job does not wait for an async
+   * listener, but a graceful shutdown does. An error of the listener goes to the option `onError`
+   * of `open`, and has no effect on the job.
+   *
+   * @throws TypeError (`BAD_ARGUMENTS`) if there is no event of that name.
+   * @example
+   * ```ts
+   * import { open } from 'vivarium'
+   *
+   * const shared = await open()
+   * const lengths = shared.queue<string>('lengths')
+   * const worker = lengths.work((text) => text.length)
+   * worker.on('completed', ({ value, result }) => {
+   *   console.log(value, result) // prints: hello 5
+   *   void shared.drain()
+   * })
+   * await lengths.put('hello')
+   * ```
+   */
+  on<Name extends keyof QueueWorkerEvents<T, Result>>(
+    name: Name,
+    listener: QueueWorkerEvents<T, Result>[Name],
+  ): this
+  /** Like {@link QueueWorker.on}, but the listener is removed before its first call. */
+  once<Name extends keyof QueueWorkerEvents<T, Result>>(
+    name: Name,
+    listener: QueueWorkerEvents<T, Result>[Name],
+  ): this
+  /** Removes a listener that `on` or `once` has added. */
+  off<Name extends keyof QueueWorkerEvents<T, Result>>(
+    name: Name,
+    listener: QueueWorkerEvents<T, Result>[Name],
+  ): this
+}
+
+type Item = QueueItem<Coordinator>
+
+/** Turns the ends of attempts into the events of one worker. */
+export class WorkerEvents<T> implements AttemptListener {
+  readonly #listeners = new Listeners<QueueWorkerEvents<T, unknown>>(['completed', 'failed'])
+  readonly #results = new WeakMap<Item, unknown>()
+  readonly #service: OpenService
+  readonly #context: ErrorContext
+  readonly #valueOf: (data: Buffer) => T | undefined
+
+  constructor(
+    service: OpenService,
+    context: ErrorContext,
+    valueOf: (data: Buffer) => T | undefined,
+  ) {
+    this.#service = service
+    this.#context = context
+    this.#valueOf = valueOf
+  }
+
+  handleOf(running: Running): QueueWorker<T> {
+    const listeners = this.#listeners
+    const worker: QueueWorker<T> = {
+      ...running,
+      on: (name, listener) => (listeners.add(name, listener, false), worker),
+      once: (name, listener) => (listeners.add(name, listener, true), worker),
+      off: (name, listener) => (listeners.remove(name, listener), worker),
+    }
+    return worker
+  }
+
+  /** Called when the job's function has returned. */
+  onResult(item: Item, result: unknown): void {
+    if (this.#listeners.has('completed')) this.#results.set(item, result)
+  }
+
+  onCompleted(item: Item): void {
+    if (!this.#listeners.has('completed')) return
+    const job = this.#eventOf(item)
+    const event = { ...job, value: job.value as T, result: this.#results.get(item) }
+    this.#listeners.emitEach('completed', (listener) => this.#call(() => listener(event)))
+  }
+
+  onFailed(item: Item, error: unknown, isDead: boolean): void {
+    if (!this.#listeners.has('failed')) return
+    const event = { ...this.#eventOf(item), error, isDead }
+    this.#listeners.emitEach('failed', (listener) => this.#call(() => listener(event)))
+  }
+
+  #eventOf({ attempt, place }: Item): JobEvent<T | undefined> {
+    const { id, key } = idAndKeyOf(place.claim.item, place.metadata)
+    return { id, key, value: this.#valueOf(place.stored), attempt }
+  }
+
+  #call(listener: () => unknown): void {
+    void callListener(this.#service, this.#context, listener)
+  }
+}
