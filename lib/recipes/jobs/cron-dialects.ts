@@ -15,8 +15,6 @@ const FULL_NAME =
   /\b(january|february|march|april|june|july|august|september|october|november|december|(sun|mon|tues|wednes|thurs|fri|satur)day)\b/gi
 /** A step whose start is one value or is missing: `0/15`, `JAN/3`, `/5`. */
 const OPEN_STEP = /(?<=^|,)(\d*|[a-z]{3})\/(\d+)(?=,|$)/gi
-/** Three numbers that do not begin with a full year, and are no part of a time. */
-const NUMERIC_DATE = /(?<=^|[\s,])(\d\d?)[\s./-]+(\d\d?)[\s.,/-]+\d+(?![\d:])/
 /** The names that `Date.parse` knows. croner would take such a date for a local one. */
 const ZONE_NAME = /(?<![a-z])(GMT|UTC?|[ECMP][SD]T|Z)(?![a-z])/i
 
@@ -77,12 +75,4 @@ export function warningFor(expression: string): string | undefined {
 export function instantOf(date: string): number | undefined {
   // For `Date.parse`, text in parentheses is a comment.
   return ZONE_NAME.test(date.replaceAll(/\([^)]*\)/g, '')) ? dateOf(date).getTime() : undefined
-}
-
-/** Returns a warning if day and month of a date could be swapped, as in `01/06/2027 09:00`. */
-export function warningForDate(date: string): string | undefined {
-  const [, month, day] = (NUMERIC_DATE.exec(date) ?? []).map(Number)
-  if (month === undefined || day === undefined || month === day || Math.max(month, day) > 12)
-    return undefined
-  return `the date ${describe(date)} is ambiguous, and is read as day ${day} of month ${month}. Write it as YYYY-MM-DDTHH:mm`
 }

@@ -15,10 +15,13 @@ import type * as Croner from 'croner'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { reasonOf } from '../../core/base/kind.js'
 import { badArguments, describe } from '../../app/api/arguments.js'
-import { instantOf, translate, warningFor, warningForDate } from './cron-dialects.js'
+import { ignore } from '../../app/api/ignored-errors.js'
+import { parseDate } from './cron-dates.js'
+import type { ParsedDate } from './cron-dates.js'
+import { instantOf, translate, warningFor } from './cron-dialects.js'
 import { memoize } from './memoize.js'
 import { DAY_MS, TimeZone } from './time-zone.js'
-import { dateOf } from '../common/date.js'
+import { dateOf, timeText } from '../common/date.js'
 
 const SECOND_MS = 1000
 
@@ -46,6 +49,10 @@ export class Cron {
   readonly warnings: readonly string[]
   /** The only time of an expression that is a date. */
   readonly date: number | undefined
+  /** The time for which 0.8.0 takes that date. It misreads some forms. */
+  readonly formerDate: number | undefined
+  /** True for a date that releases up to 0.8.0 can read only as `expression`. */
+  readonly isRewrittenDate: boolean
   readonly #zone: TimeZone
   readonly #isEveryHour: boolean
   /** True if a local time that occurs twice, because the clocks go back, matches both times. */
@@ -64,16 +71,22 @@ export class Cron {
     this.timeZone = this.#zone.name
     loadCroner()
     const problem = `cron expression ${describe(expression)}`
+    const text = expression.trim()
+    const parsed = parseDate(text)
     try {
-      this.expression = translate(expression.trim())
+      const translated = translate(text)
+      this.isRewrittenDate = parsed !== undefined && !isAccepted(translated)
+      this.expression = this.isRewrittenDate ? parsed!.iso : translated
       const { isDate, isEveryHour } = parse(this.expression)
-      if (isDate) this.date = dateIn(this.expression, this.timeZone)
+      if (isDate) this.date = dateIn(parsed?.iso ?? this.expression, this.timeZone)
+      if (isDate) this.formerDate = dateIn(this.expression, this.timeZone)
       this.#isEveryHour = isEveryHour
     } catch (error) {
       throw badArguments(`${problem}: ${reasonOf(error)}`)
     }
-    const warningOf = this.date === undefined ? warningFor : warningForDate
-    this.warnings = [warningOf(expression.trim()), this.#zone.warning].flatMap((one) => one ?? [])
+    const warning =
+      this.date === undefined ? warningFor(text) : warningForDate(text, parsed, this.date)
+    this.warnings = [warning, this.#zone.warning].flatMap((one) => one ?? [])
     const fields = this.expression.split(/\s+/)
     this.#repeats = this.#isEveryHour || /^[*?]/.test(fields[fields.length > 5 ? 1 : 0] ?? '')
     if (now !== undefined && this.after(now) === Infinity)
@@ -129,6 +142,25 @@ export class Cron {
   #localAfter(local: number): number {
     return parse(this.expression).local.nextRun(dateOf(local))?.getTime() ?? Infinity
   }
+}
+
+function isAccepted(expression: string): boolean {
+  try {
+    return parse(expression).isDate
+  } catch (error) {
+    ignore(error, 'parse a date with croner', 'Error', 'TypeError')
+    return false
+  }
+}
+
+function warningForDate(
+  text: string,
+  parsed: ParsedDate | undefined,
+  date: number,
+): string | undefined {
+  if (parsed?.hasWrongWeekday === false) return undefined
+  const problem = parsed ? 'has the wrong weekday' : 'does not exist or has no supported form'
+  return `the date ${describe(text)} ${problem}, and is read as ${timeText(date)}. Write it as YYYY-MM-DDTHH:mm`
 }
 
 /** Like all times of a schedule, the result is a whole second. */

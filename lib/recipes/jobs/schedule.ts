@@ -21,6 +21,7 @@ import { fetchTexts, mirrored, peekStat } from '../common/reads.js'
 import { abortable } from '../common/requests.js'
 import { Cron } from './cron.js'
 import { countMissed, stepOf } from './settled-times.js'
+import type { Step } from './settled-times.js'
 import { longRunning } from '../common/call-lifecycle.js'
 import { inSessions } from '../common/session-lifecycle.js'
 import { checkJob, runWhenElected } from './singleton.js'
@@ -278,7 +279,7 @@ async function runAsOwner(
     const now = session.clock.wall()
     const isSame = record.expression === expression && record.timeZone === timeZone
     const former = isSame ? cron : cronOf(record)
-    const step = stepOf(cron, former, record.settled, now)
+    const step = unlessRun(stepOf(cron, former, record.settled, now), cron, record)
     let { settled } = record
     let time: number | undefined
     let missedCount = 0
@@ -323,6 +324,12 @@ async function runAsOwner(
     report?.()
     await abortable(recording, signal)
   }
+}
+
+/** 0.8.0 may have run the job of a date already, at the time for which it took that date. */
+function unlessRun(step: Step, { formerDate }: Cron, { lastRun }: ScheduleRecord): Step {
+  const hasRun = formerDate !== undefined && lastRun?.time === formerDate
+  return hasRun && 'time' in step ? { ...step, time: undefined } : step
 }
 
 /** Logs a new expression, and the times up to `due` that get no run. */

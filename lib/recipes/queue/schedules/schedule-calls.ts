@@ -51,14 +51,16 @@ interface Found {
 /** Resolves with false if the same schedule is stored already. */
 export async function storeSchedule(
   target: Target,
-  definition: Definition,
+  asked: Definition,
   given: Data,
   isTemporary: boolean,
 ): Promise<boolean> {
   const { session, queue, signal } = target
-  const { id, when, timeZone } = definition
+  const { id, timeZone, missed } = asked
   const data = checkData(session, given)
-  const cron = typeof when === 'string' ? new Cron(when, timeZone) : undefined
+  const cron = typeof asked.when === 'string' ? new Cron(asked.when, timeZone) : undefined
+  const when = cron?.isRewrittenDate === true ? cron.expression : asked.when
+  const definition = { ...asked, when }
   for (const warning of cron?.warnings ?? [])
     warnOnce(`the schedule ${describe(id)} of ${queue}: ${warning}`, warning)
   let reading: { readonly revision: string | undefined; readonly now: number } | undefined
@@ -76,9 +78,11 @@ export async function storeSchedule(
     const old = found?.schedule
     const keepsTimes =
       old && isSame(old.definition.when, when) && old.definition.timeZone === timeZone
-    // Up to 0.7.0, a date that names its zone may have been stored with another time.
+    // Up to 0.8.0, a date may have been stored with another time. A correction to a time that
+    // has passed would skip its job.
+    const isLost = missed === 'skip' && (cron?.date ?? Infinity) < session.clock.wall()
     const { nextAt, settled } = keepsTimes
-      ? { nextAt: cron?.date ?? old.nextAt, settled: old.settled }
+      ? { nextAt: isLost ? old.nextAt : (cron?.date ?? old.nextAt), settled: old.settled }
       : await fetchFirst(old)
     const isStored = old?.nextAt === nextAt && isSame(old.definition, definition)
     if (isStored && found?.hasTimer === true && old.data.equals(data)) return undefined

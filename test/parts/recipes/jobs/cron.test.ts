@@ -1,6 +1,6 @@
 // Cron expressions: no time is lost or doubled at a daylight saving change.
 import test from 'ava'
-import { CronPattern } from 'croner'
+import { Cron as Croner, CronPattern } from 'croner'
 import { Cron } from '../../../../lib/recipes/jobs/cron.js'
 
 const HOUR = 3_600_000
@@ -144,27 +144,49 @@ test('a date that names its zone is that instant in every time zone', (t) => {
     t.is(new Cron(date, 'Asia/Tokyo').after(0), Date.UTC(2028, 5, 20, hour), date)
 })
 
-test('a date keeps its meaning, and has a warning if day and month could be swapped', (t) => {
-  for (const date of [
-    '01/06/2027 09:00',
-    'Tue, 1. 6. 2027 9:00',
-    '09:00 01-06-27',
-    '1 6 2027 9:00',
-  ]) {
+test('every supported form of a date is read exactly, and without a warning', (t) => {
+  const days = ['2099-06-03', '2099/6/3', '3 June 2099', '3. jun. 2099', 'JUNE 3, 2099']
+  const zones = [
+    ['', 12],
+    ['z', 21],
+    [' UTC', 21],
+    ['-04:00', 25],
+    [' +0800 CST', 13],
+    ['  +0200 CEST', 19],
+    [' GMT+2', 19],
+    [' GMT+0200 (Central European Summer Time)', 19],
+  ] as const
+  for (const weekday of ['', 'Wed ', ' wednesday,  '])
+    for (const day of days)
+      for (const time of [' 21:05', 't21:05:00.250', ', 9:05pm', '\t9:05:00\u202FPM'])
+        for (const [zone, hour] of zones) {
+          const text = weekday + day + time + zone
+          const cron = new Cron(text, 'Asia/Tokyo')
+          t.deepEqual([cron.date, cron.warnings], [Date.UTC(2099, 5, 3, hour, 5), []], text)
+          // Older releases pass the stored expression to croner.
+          t.notThrows(() => new Croner(cron.expression), text)
+          t.is(new Cron(cron.expression, 'Asia/Tokyo').date, cron.date, text)
+        }
+  t.is(new Cron('2099-06-03 12:30 am', 'UTC').date, Date.UTC(2099, 5, 3, 0, 30))
+  t.is(new Cron('2099-06-03 12:30 pm', 'UTC').date, Date.UTC(2099, 5, 3, 12, 30))
+})
+
+test('any other date keeps its meaning, and has a warning that names the instant', (t) => {
+  for (const [date, instant] of [
+    ['01/06/2027 09:00', '2027-01-06T09:00'],
+    ['Tue, 1. 6. 2027 9:00', '2027-01-06T09:00'],
+    ['June 31, 2099 09:00', '2099-07-01T09:00'],
+    ['2099-06-03T24:00', '2099-06-04T00:00'],
+    ['2099-06-03 09:00 CST', '2099-06-03T15:00'],
+    ['2099-06-03 09:00 (PST)', '2099-06-03T09:00'],
+    ['Mon 2099-06-03 09:00', '2099-06-03T09:00'],
+  ] as const) {
     const cron = new Cron(date, 'UTC')
-    t.is(cron.after(0), Date.UTC(2027, 0, 6, 9))
-    t.regex(cron.warnings.join(), /is read as day 6 of month 1/, date)
+    t.is(cron.date, Date.parse(`${instant}Z`), date)
+    t.true(cron.warnings.join().includes(`is read as ${instant}:00.000Z`), date)
   }
-  const clear = [
-    '06/13/2027',
-    '06/06/2027',
-    '2027/06/01',
-    '2027 06 01',
-    '2027-06-01',
-    '1 June 2027',
-  ]
-  for (const text of [...clear.map((date) => `${date} 09:10`), '1 6 12 * *'])
-    t.deepEqual(new Cron(text, 'UTC').warnings, [], text)
+  for (const date of ['2099-06-31 09:00', '2099-06-03 25:00'])
+    t.throws(() => new Cron(date, 'UTC'), { code: 'BAD_ARGUMENTS' }, date)
 })
 
 test('an abbreviation of a time zone keeps its meaning, and has a warning that names the zone', (t) => {

@@ -1,11 +1,7 @@
 /** The record of a schedule: which times are due, what it keeps of runs, and requests for a run. */
 import { getEventListeners } from 'node:events'
 import test from 'ava'
-import {
-  translate,
-  warningFor,
-  warningForDate,
-} from '../../../../lib/recipes/jobs/cron-dialects.js'
+import { translate, warningFor } from '../../../../lib/recipes/jobs/cron-dialects.js'
 import { Cron } from '../../../../lib/recipes/jobs/cron.js'
 import { memoize } from '../../../../lib/recipes/jobs/memoize.js'
 import {
@@ -311,17 +307,6 @@ test('near misses of other cron dialects are neither translated nor warned of', 
     t.is(warningFor(quiet), undefined)
   for (const days of ['2', 'MON,3', 'MON-5'])
     t.regex(warningFor(`0 0 0 ? * ${days}`)!, /^cron expression "0 .* In Quartz 1 is Sunday/)
-  for (const date of [
-    '13/01/2027',
-    '01/13/2027',
-    '2/2/2027',
-    '2027-01-06 09:00',
-    'Jan 1 2 09:00',
-    'x1/2/2027',
-  ])
-    t.is(warningForDate(date), undefined)
-  for (const date of ['12/1/27', 'Fri,12. 01. 2027', 'Fri 12 1, 2027 09:00'])
-    t.regex(warningForDate(date)!, /day 1 of month 12\./)
 })
 
 test('a time zone knows its changes to the millisecond, and offsets to the second', (t) => {

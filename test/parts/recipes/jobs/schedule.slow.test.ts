@@ -229,3 +229,18 @@ test.serial(
     ])
   },
 )
+
+test('a date that 0.8.0 has run too early does not run again', async (t) => {
+  const { world, sessions } = await scene(t, { size: 1 })
+  const [zk] = sessions
+  // 0.8.0 takes CST for the offset -0600, which is 6 hours before this date.
+  const time = Math.floor(zk.clock.wall() / 1000) * 1000 - 359 * MINUTE
+  const local = new Date(time - 360 * MINUTE).toISOString().slice(0, 19).replace('T', ' ')
+  const expression = `${local} -1200 CST`
+  const lastRun = { time, startedAt: time, duration: 1 }
+  const record = { expression, timeZone: 'UTC', settled: [[time - MINUTE, time]], lastRun }
+  await zk.createPath('/schedules/job', JSON.stringify(record))
+  const runs = startAll([zk], expression)
+  await world.advance(2 * MINUTE)
+  t.deepEqual(runs, [])
+})

@@ -1,6 +1,7 @@
 // Which times of a queue's schedule get a job, and what that job inherits.
 import test from 'ava'
 import { Queue } from '../../../../lib/recipes/index.js'
+import { scheduleWrites } from '../../../../lib/recipes/queue/schedules/schedule-format.js'
 import { checkDefinition } from '../../../../lib/recipes/queue/schedules/schedule-options.js'
 import type { Definition } from '../../../../lib/recipes/queue/schedules/schedule-options.js'
 import { dueTimes, firstTime } from '../../../../lib/recipes/queue/schedules/schedule-times.js'
@@ -144,4 +145,27 @@ test('the warnings of schedules name the queue and the step that fails', async (
     ],
   )
   t.regex(texts[0]!, /\/schedules\/a is not a valid schedule.*BAD_DATA/)
+})
+
+test('a date that 0.8.0 refuses is stored in a form that its workers read', async (t) => {
+  const { queue } = await oneVoter(t)
+  await queue.schedule('a', '3 June 2099 9:00pm +0200 CEST', '')
+  t.like(await queue.schedules(), [{ when: '2099-06-03T21:00:00+02:00' }])
+})
+
+test('a date that was stored too late keeps its job, although its time has passed', async (t) => {
+  const { world, zk, queue } = await oneVoter(t)
+  const date = new Date(zk.clock.wall() + HOUR_MS).toISOString()
+  const nextAt = zk.clock.wall() + 1000
+  const when = date.slice(0, 19)
+  const options = { missed: 'skip', timeZone: 'Asia/Tokyo' } as const
+  const definition = checkDefinition('a', when, options)
+  const rest = { data: Buffer.of(), isTemporary: false, revision: '1', lastAt: 0, skipped: 0 }
+  for (const folder of ['schedules', 'timers']) await zk.createPath(`/q/${folder}`, '')
+  await zk.multi(scheduleWrites('/q', { ...rest, definition, nextAt }, 'create'))
+  await queue.schedule('a', when, '', options)
+  let jobs = 0
+  work(queue, () => (jobs += 1))
+  await world.advance(3000)
+  t.is(jobs, 1)
 })
