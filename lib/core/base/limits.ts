@@ -69,6 +69,10 @@ export const STATE_RESERVE_BYTES: number = 2 * MIB
  * item becomes a dead letter. They get only a part, because their bytes stay in use.
  */
 export const REPLACING_RESERVE_BYTES: number = 1.25 * MIB
+/** The znodes by which the workers of queues may exceed a hard quota. */
+export const QUOTA_RESERVE_COUNT = 1000
+/** The bytes of data by which they may exceed it. */
+export const QUOTA_RESERVE_BYTES: number = 64 * 1024
 /**
  * Bytes of the state without its data, in a heap of any size. More znodes would exceed the 2²⁴
  * entries of a `Map`.

@@ -9,6 +9,7 @@
  * @see org.apache.zookeeper.server.DataTree#updateQuotaStat, ZooKeeperServer#checkQuota
  */
 import { assert } from '../base/assert.js'
+import { QUOTA_RESERVE_BYTES, QUOTA_RESERVE_COUNT } from '../base/limits.js'
 import { joinPath, parentOf } from '../protocol/path.js'
 import { QUOTA_PATH } from './system-nodes.js'
 import type { Znode } from './znode.js'
@@ -26,6 +27,11 @@ export interface Usage {
 /** The state of a quota. Objects are replaced, never changed. */
 export interface Quota extends Usage {
   readonly limits: QuotaLimits
+  /**
+   * The part of the usage that the reserve has admitted (protocol/quota-reserve.ts). Whatever
+   * shrinks the subtree reduces it. Only the leader counts it.
+   */
+  readonly reserved?: Usage
 }
 
 /** The quota that a path had at the savepoint. */
@@ -76,8 +82,10 @@ export class Quotas {
     for (const root of this.#rootsAbove(path)) {
       const before = this.#quotas.get(root)
       assert(before !== undefined, 'the root path of a quota must be in the quota table')
-      const { limits } = before
-      this.#set(root, { limits, count: before.count + count, bytes: before.bytes + bytes })
+      const { limits, reserved } = before
+      const after = { limits, count: before.count + count, bytes: before.bytes + bytes }
+      const rest = reserved && added(reserved, Math.min(count, 0), Math.min(bytes, 0))
+      this.#set(root, rest ? { ...after, reserved: rest } : after)
     }
   }
 
@@ -91,6 +99,33 @@ export class Quotas {
       if (count !== 0 && countHardLimit >= 0 && quota.count + count > countHardLimit) return true
       return bytes !== 0 && byteHardLimit >= 0 && quota.bytes + bytes > byteHardLimit
     })
+  }
+
+  /**
+   * Charges the net growth since the savepoint to the reserve of each quota that is exceeded. The
+   * reserve begins at the present usage, which may be far above a limit that was lowered.
+   *
+   * @returns False if a reserve is too small. The caller must then roll back.
+   */
+  chargeReserves(): boolean {
+    const atSavepoint = new Map(this.#undo?.toReversed().map(({ path, before }) => [path, before]))
+    for (const [root, before] of atSavepoint) {
+      const after = this.#quotas.get(root)
+      if (before === undefined || after === undefined) continue
+      const { countHardLimit, byteHardLimit } = after.limits
+      const charge = (field: keyof Usage, limit: number): number => {
+        const growth = after[field] - before[field]
+        return limit >= 0 && after[field] > limit ? growth : Math.min(growth, 0)
+      }
+      const reserved = added(
+        before.reserved ?? { count: 0, bytes: 0 },
+        charge('count', countHardLimit),
+        charge('bytes', byteHardLimit),
+      )
+      if (reserved.count > QUOTA_RESERVE_COUNT || reserved.bytes > QUOTA_RESERVE_BYTES) return false
+      this.#set(root, { ...after, reserved })
+    }
+    return true
   }
 
   /** The changes after this call can be rolled back. */
@@ -125,6 +160,10 @@ export class Quotas {
     }
     return roots
   }
+}
+
+function added(usage: Usage, count: number, bytes: number): Usage {
+  return { count: Math.max(usage.count + count, 0), bytes: Math.max(usage.bytes + bytes, 0) }
 }
 
 /** The znodes from which quotas are counted. */

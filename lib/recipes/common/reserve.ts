@@ -6,6 +6,7 @@
  */
 import { codeOf } from '../../core/base/kind.js'
 import { joinPath } from '../../core/protocol/path.js'
+import { QUOTA_RESERVE_NAME } from '../../core/protocol/quota-reserve.js'
 import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import { Log } from '../../app/api/log.js'
@@ -22,18 +23,30 @@ const log = new Log('session')
 export async function withReserve<T>(
   parent: string,
   send: (reserving: readonly Op[]) => Promise<T>,
+  name: string = NAME,
 ): Promise<T> {
   try {
     return await send([])
   } catch (refusal) {
     if (codeOf(refusal) !== 'QUOTA_EXCEEDED') throw refusal
     log.debug('%s: retries a write in the reserved space after QUOTA_EXCEEDED', parent)
-    const path = joinPath(parent, NAME)
+    const path = joinPath(parent, name)
     const reserving = [op.create(path, '', { ephemeral: true }), op.delete(path)]
     return send(reserving).catch((error: unknown) => {
       throw codeOf(error) === 'NO_AUTH' ? refusal : error
     })
   }
+}
+
+/**
+ * Like `withReserve`, but the retry may also exceed a hard quota (core/protocol/quota-reserve.ts).
+ * This is only for writes without which a queue cannot drain, and which leave no lasting growth.
+ */
+export function withQuotaReserve<T>(
+  parent: string,
+  send: (reserving: readonly Op[]) => Promise<T>,
+): Promise<T> {
+  return withReserve(parent, send, QUOTA_RESERVE_NAME)
 }
 
 /**

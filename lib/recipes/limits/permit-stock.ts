@@ -21,7 +21,7 @@ import { createParent, prepareParents } from '../common/parents.js'
 import { sweepFor } from './permit-sweep.js'
 import { PermitWindow } from './permit-window.js'
 import type { Counted } from './permit-window.js'
-import { withReserve } from '../common/reserve.js'
+import { withQuotaReserve } from '../common/reserve.js'
 import {
   HOLD_MS_MAX,
   PERMIT_LOGS,
@@ -253,7 +253,7 @@ export class PermitStock {
     try {
       const writing =
         this.#rate.usesReserve === true
-          ? withReserve(parentOf(this.#paths.main), (reserving) =>
+          ? withQuotaReserve(parentOf(this.#paths.main), (reserving) =>
               whole.multi([...ops, ...reserving]),
             )
           : whole.multi(ops)

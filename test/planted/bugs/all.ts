@@ -10,6 +10,7 @@ import { FAILOVER } from './failover.js'
 import { FEWER_WRITES } from './fewer-writes.js'
 import { HANDOVER } from './handover.js'
 import { PLATFORM } from './platform.js'
+import { QUOTAS } from './quotas.js'
 import { RECIPES } from './recipes.js'
 import { REPLICA } from './replica.js'
 import { SESSIONS } from './sessions.js'
@@ -30,5 +31,6 @@ export const GROUPS: Readonly<Record<string, readonly Bug[]>> = {
   failover: FAILOVER,
   platform: PLATFORM,
   recipes: RECIPES,
+  quotas: QUOTAS,
   supervisor: SUPERVISOR,
 }

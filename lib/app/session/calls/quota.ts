@@ -25,6 +25,8 @@ import { Namespace } from './namespace.js'
  * The limits of a subtree, for `setQuota`. A soft limit is only displayed. A hard limit rejects
  * every write that would exceed it with `QUOTA_EXCEEDED`. Each limit is a non-negative integer, or
  * −1 to remove it. An omitted limit keeps its value.
+ *
+ * Only the workers of a queue exceed a hard limit, by a few znodes, so that they can empty it.
  */
 export interface QuotaLimits {
   /** Soft limit on the number of znodes, including the znode with the quota. It is not enforced. */

@@ -37,20 +37,24 @@ const CHECKED: OperationTxn = Object.freeze({ kind: 'check' })
 /** The requester's identities besides `world:anyone`. */
 type Auth = readonly Identity[] | undefined
 
-/** @returns The txn of the operation, or the code of its error. */
+/**
+ * @param checksQuotas False if the caller charges the operation to the reserves of the quotas.
+ * @returns The txn of the operation, or the code of its error.
+ */
 export function prepareOperation(
   overlay: Overlay,
   session: SessionId,
   operation: Operation,
   auth: Auth,
+  checksQuotas: boolean = true,
 ): OperationTxn | TxnErrorCode {
   switch (operation.kind) {
     case 'create':
-      return prepareCreate(overlay, session, operation, auth)
+      return prepareCreate(overlay, session, operation, auth, checksQuotas)
     case 'delete':
       return prepareDelete(overlay, operation, auth)
     case 'setData':
-      return prepareSetData(overlay, operation, auth)
+      return prepareSetData(overlay, operation, auth, checksQuotas)
     case 'check':
       return prepareCheck(overlay, operation, auth)
     default:
@@ -63,6 +67,7 @@ function prepareCreate(
   session: SessionId,
   operation: CreateOperation,
   auth: Auth,
+  checksQuotas: boolean,
 ): OperationTxn | TxnErrorCode {
   const { data, ephemeral, retention = KEPT } = operation
   if (!isRetention(retention) || (ephemeral && retention !== KEPT)) return 'BAD_ARGUMENTS'
@@ -79,7 +84,8 @@ function prepareCreate(
   if (overlay.get(path) !== undefined) return 'NODE_EXISTS'
   if (parent.owner !== 0) return 'NO_CHILDREN_FOR_EPHEMERALS'
   if (!isQuotaData(path, data)) return 'BAD_ARGUMENTS'
-  if (isOverQuota(overlay, path, 1, data?.length ?? 0, auth)) return 'QUOTA_EXCEEDED'
+  if (checksQuotas && isOverQuota(overlay, path, 1, data?.length ?? 0, auth))
+    return 'QUOTA_EXCEEDED'
   const owner = ephemeral ? session : 0
   if (owner !== 0 && overlay.ephemeralBytesOf(owner) + path.length > EPHEMERAL_BYTES_MAX)
     return 'QUOTA_EXCEEDED'
@@ -112,6 +118,7 @@ function prepareSetData(
   overlay: Overlay,
   operation: SetDataOperation,
   auth: Auth,
+  checksQuotas: boolean,
 ): OperationTxn | TxnErrorCode {
   const { path, data } = operation
   if (validatePath(path) !== undefined) return 'BAD_ARGUMENTS'
@@ -123,7 +130,7 @@ function prepareSetData(
   if (!isQuotaData(path, data)) return 'BAD_ARGUMENTS'
   const bytes = (data?.length ?? 0) - znode.dataLength
   // The quota is checked before the version, as in ZooKeeper.
-  if (isOverQuota(overlay, path, 0, bytes, auth)) return 'QUOTA_EXCEEDED'
+  if (checksQuotas && isOverQuota(overlay, path, 0, bytes, auth)) return 'QUOTA_EXCEEDED'
   if (!isVersion(operation.version, znode.version)) return 'BAD_VERSION'
   return { kind: 'setData', path, data, version: nextVersion(znode.version) }
 }

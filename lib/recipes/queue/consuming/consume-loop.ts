@@ -132,7 +132,7 @@ export class ConsumeLoop {
    * Set while locks fail with `QUOTA_EXCEEDED`: the times of the first and latest refusal, and when
    * items were last running.
    */
-  #full: { readonly since: number; lastAt: number; busyAt: number } | undefined
+  #full: { readonly since: number; lastAt: number; busyAt: number; isFinal?: boolean } | undefined
   /** The first error that ends the loop. A job can throw `undefined`, so the error is wrapped. */
   #failure: { readonly error: unknown } | undefined
   /**
@@ -366,7 +366,8 @@ export class ConsumeLoop {
     if (this.#throttle) this.#throttle.waiting += wanted
     let items: Item[] = []
     try {
-      items = await lockItems(claims, { wanted, writes, tracking: rules && { isAlone }, signal })
+      const [tracking, evicts] = [rules && { isAlone }, this.#plan.results !== undefined]
+      items = await lockItems(claims, { wanted, writes, tracking, evicts, signal })
       this.#full = undefined
     } catch (error) {
       if (codeOf(error) === 'QUOTA_EXCEEDED') await this.#awaitSpace(error, wasBusy)
@@ -405,7 +406,9 @@ export class ConsumeLoop {
     if (now - full.busyAt > 2 * FULL_MS_MAX) {
       const evicting = this.#plan.results && evictCompleted(this.#session, this.#plan.queue)
       if (await evicting?.catch(ignoring('delete completed jobs', INTERRUPTED))) return
-      return this.#fail(refusal)
+      // Another worker may have deleted the last of them since the refusal.
+      if (full.isFinal === true || evicting === undefined) return this.#fail(refusal)
+      full.isFinal = true
     }
     const pauseMs = Math.min(Math.max(now - full.since, FULL_MS_MIN), FULL_MS_MAX)
     await sleep(this.#session, pauseMs, this.#ending.signal).catch(

@@ -18,6 +18,7 @@ import { isStateAbove } from '../../common/budgets.js'
 import { fetchStat } from '../../common/reads.js'
 import { deleteOwn } from '../../common/contender-znodes.js'
 import type { Claim } from '../index/claim.js'
+import { multiOverQuota } from '../index/full-quota.js'
 import { multiInFolders, multiInReserve } from '../znodes/queue-folders.js'
 import {
   DEAD_LETTERS,
@@ -249,7 +250,7 @@ async function buryWithoutError(locked: LockedItem, data: Buffer, attempts: numb
   const making = stat === null ? [op.create(folder, '', implicitParentOptions())] : []
   const letter = deadLetterCreation(queue, item, data, attempts)
   try {
-    await writeInReserve(locked, [...completionOf(locked), ...making, ...letter])
+    await multiOverQuota(locked.claim, [...completionOf(locked), ...making, ...letter])
   } catch (error) {
     if (stat !== null || codeOf(error) !== 'NODE_EXISTS') throw error
     await buryWithoutError(locked, data, attempts)

@@ -10,6 +10,7 @@ import { dateOf } from '../../common/date.js'
 import { peekStat } from '../../common/reads.js'
 import { Ownership } from '../../common/ownership.js'
 import { awaitDelay } from '../index/delay-scheduler.js'
+import { multiOverQuota } from '../index/full-quota.js'
 import { itemCreation, parseItemName, metadataText, idAndKeyOf } from '../znodes/queue-format.js'
 import { log, logJob } from '../queue-log.js'
 import {
@@ -385,8 +386,8 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
     const unique = `${place.lockZxid}.${place.position}`
     const creation = itemCreation(session, queue, item, this.data, unique, delayMs)
     const ops = [...removalOf(place), ...unlockingOf(place), creation]
-    const write = (): ReturnType<typeof writeInReserve> =>
-      writeInReserve(place, [...unreplacedCheck(place), ...ops])
+    const write = (): ReturnType<typeof multiOverQuota> =>
+      multiOverQuota(place.claim, [...unreplacedCheck(place), ...ops])
     const { marker, metadata } = place
     // A full quota may refuse the longer metadata. The item is then requeued without the flag.
     const writeWithFlag = (path: string, version: number): ReturnType<typeof write> =>

@@ -23,7 +23,7 @@ import { rewrite } from '../../common/multis.js'
 import { perPath } from '../../common/per-path.js'
 import { fetchZnode, isThere, unlessGone } from '../../common/reads.js'
 import { inSlices } from '../../common/slices.js'
-import { withReserve } from '../../common/reserve.js'
+import { withQuotaReserve } from '../../common/reserve.js'
 import { sleep } from '../../common/wait-for.js'
 import { DueTimer, TICK_MS, isInFuture } from './due-timer.js'
 import { multiInFolders } from '../znodes/queue-folders.js'
@@ -270,7 +270,7 @@ class DelayScheduler {
     const found = await fetchZnode(this.#session, path)
     if (found?.stat.czxid !== delayed.czxid) return undefined
     const ops = [checkSameZnode(path, delayed.czxid), ...opsOf(path, found.data)]
-    return withReserve(this.#queue, (reserving) =>
+    return withQuotaReserve(this.#queue, (reserving) =>
       // Only at Apache ZooKeeper can the item move to another folder.
       this.#session.origin.isZooKeeper()
         ? multiInFolders(this.#session, [...ops, ...reserving], true)

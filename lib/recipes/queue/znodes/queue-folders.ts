@@ -145,7 +145,7 @@ function createPersistent(session: Coordinator, path: string): Promise<unknown>[
 }
 
 /** Returns the parents of the creates, without those that the operations create themselves. */
-function foldersOf(ops: readonly Op[]): string[] {
+export function foldersOf(ops: readonly Op[]): string[] {
   const paths = ops.filter(({ kind }) => kind === 'create').map(({ path }) => path)
   return paths.map((path) => parentOf(path)).filter((parent) => !paths.includes(parent))
 }

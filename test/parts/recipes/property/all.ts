@@ -6,6 +6,7 @@ import { ANSWER_PROPERTIES } from './answers.js'
 import type { Property } from './frame.js'
 import { COORDINATION_PROPERTIES } from './coordination.js'
 import { foundation } from './foundation.js'
+import { fullQuotaProperty } from './full-quota.js'
 import { evictionProperty, fullRetriesProperty } from './full-state.js'
 import { functionsProperty } from './functions.js'
 import { KEY_PROPERTIES } from './keys.js'
@@ -31,6 +32,7 @@ export const PROPERTIES: readonly Property[] = [
   queueIdsProperty,
   evictionProperty,
   fullRetriesProperty,
+  fullQuotaProperty,
   queueSchedulesProperty,
   rateLimiterProperty,
   scheduleProperty,

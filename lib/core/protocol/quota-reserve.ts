@@ -1,0 +1,14 @@
+/**
+ * The *reserve of a quota* lets a queue's workers lock and move jobs although a hard quota is full.
+ * A multi asks for it by deleting a znode of this name, which it has created just before. Apache
+ * ZooKeeper and leaders up to 0.8.0 see two ordinary operations. core/tree/quotas.ts counts the
+ * reserve.
+ */
+import { nameOf } from './path.js'
+import type { Operation } from './request.js'
+
+export const QUOTA_RESERVE_NAME = 'vivarium-quota-reserve'
+
+export function asksForQuotaReserve(operations: readonly Operation[]): boolean {
+  return operations.some((one) => one.kind === 'delete' && nameOf(one.path) === QUOTA_RESERVE_NAME)
+}
