@@ -52,8 +52,11 @@ export class DatabaseDescriptors {
     try {
       for (const suffix of suffixes) {
         const kept = former.find((file) => file.suffix === suffix && isInPlace(path, file))
-        const descriptor = kept?.descriptor ?? openSync(path + suffix, 'r')
-        files.push(kept ?? { suffix, descriptor, identity: fileIdentityOf(path + suffix) })
+        // The descriptor comes last, so that an error cannot leak it.
+        const file = path + suffix
+        files.push(
+          kept ?? { suffix, identity: fileIdentityOf(file), descriptor: openSync(file, 'r') },
+        )
       }
       this.#files = files
     } finally {

@@ -23,6 +23,7 @@ import { QueryServer } from '../../../lib/shell/thread/query-server.js'
 import { dial, listen } from '../../../lib/shell/transport/ipc.js'
 import { errorWith, replace } from '../../fake-process.js'
 import { eventually, temporaryDirectory } from '../../support.js'
+import { HAS_PROC } from '../../../lib/shell/platform/system.js'
 import { onUnix } from '../../systems.js'
 
 const test = onUnix.serial
@@ -44,6 +45,13 @@ function failOnce(t: ExecutionContext, names: readonly string[], code: string): 
     })
   }
   return fault
+}
+
+function openFilesIn(dir: string): string[] {
+  const links = fs.readdirSync('/proc/self/fd').map((fd) => `/proc/self/fd/${fd}`)
+  return links
+    .flatMap((link) => (fs.existsSync(link) ? fs.readlinkSync(link) : []))
+    .filter((path) => path.startsWith(`${dir}/`))
 }
 
 function refuseConnections(t: ExecutionContext, code: string): void {
@@ -76,6 +84,7 @@ test('a slot can be taken over after any one call for a file has failed in an ea
     await t.notThrowsAsync(open(place, hosted).then(close), `after call ${trials} has failed`)
   }
   t.true(trials > 20)
+  if (HAS_PROC) t.deepEqual(openFilesIn(place.dir), [])
 })
 
 test('a replica listens and dials although the network interfaces cannot be listed', async (t) => {

@@ -190,9 +190,10 @@ export class Trial {
     const isFew = async (): Promise<boolean> =>
       (open = select(await this.lane.subject.call('descriptors'))).length <= usual.length
     await eventually(when, isFew, this.lane.hangMs).catch(() => {
-      const added = open.filter((name) => !usual.some((one) => basename(one) === basename(name)))
-      const names = added.map((name) => basename(name)).join(' ')
-      throw new Error(`${when}, ${open.length - usual.length} more descriptors are open: ${names}`)
+      const added = open.map(kindOf)
+      for (const kind of usual.map(kindOf))
+        if (added.includes(kind)) added.splice(added.indexOf(kind), 1)
+      throw new Error(`${when}, more descriptors are open than usual: ${added.join(' ')}`)
     })
   }
 
@@ -205,6 +206,11 @@ export class Trial {
     if ((await this.lane.subject.call('checkBackup', this.#backup.file)) < this.#backup.zxid)
       throw new Error('the backup lacks resolved writes')
   }
+}
+
+/** The name of a file, or `socket` and the like without a number. */
+function kindOf(descriptor: string): string {
+  return basename(descriptor).replace(/:\[\d+\]$/, '')
 }
 
 /** Leaves out the descriptors of event loops, because the thread for syncs starts on demand. */
