@@ -12,6 +12,7 @@ import { isTracing, traced } from '../../app/api/diagnostics.js'
 import type { RequestTrace } from '../../app/api/diagnostics.js'
 import { Lease, warnOfShortSession } from '../../app/api/lease.js'
 import type { Moment } from '../../app/api/lease.js'
+import { isWorkerPath } from '../../core/protocol/workers-path.js'
 import { microtask } from '../../app/api/microtask.js'
 import { CLOSED, EXPIRED, refusalError } from '../../app/api/refusal.js'
 import type { Refusal } from '../../app/api/refusal.js'
@@ -121,7 +122,7 @@ export class ClientCore extends SessionCore implements HostedSession {
         onEnd: (why, error) => this.#onEnd(why, error),
         onLease: (sent) => this.#onLease(sent),
         checkReply: checkNumbers,
-        needsLease: (path) => !isReceipt(path),
+        needsLease: (path) => !isReceipt(path) && !isWorkerPath(path),
         onShorterTimeout: () => this.#onShorterTimeout(),
         onRecovery: () => (this.recoveredAt = clock.mono()),
         mayMove: (isSilent) => this.#mayMove(isSilent),

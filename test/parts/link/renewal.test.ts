@@ -111,6 +111,23 @@ test('a client writes no more txns for its lease when its last ephemeral is gone
   t.true(lease.until > servers.mono())
 })
 
+test('a client writes no txns for the znode that shows its worker', async (t) => {
+  const servers = new StandIn()
+  const client = await moved(servers, () => TIMEOUT_MS)
+  await servers.advance(TIMEOUT_MS)
+  const [path, flags] = ['/zookeeper/workers/%2Fqueues%2Fmails/7-1', CREATE_FLAGS.ephemeral]
+  linkOf(client).send({ kind: 'create', path, data: undefined, acl: OPEN_ACL, flags }, () => {})
+  await servers.advance(TIMEOUT_MS)
+  const before = servers.zxid
+  const othersTxns = (3 * TIMEOUT_MS) / 50
+  for (let count = 0; count < othersTxns; count++) {
+    servers.zxid += 1
+    await servers.advance(50)
+  }
+  t.is(servers.zxid - before, othersTxns)
+  t.true(client.alive)
+})
+
 test('a check that the ACL forbids renews the lease, but one of an expired session does not', async (t) => {
   for (const name of ['NO_AUTH', 'SESSION_EXPIRED'] as const) {
     const servers = Object.assign(new StandIn(), { checkErr: WIRE_ERROR[name] })
