@@ -299,7 +299,7 @@ function reportOf(
 }
 
 function contenderReport(processes: Processes, contender: Contender): ContenderReport {
-  const { znode, role, session, czxid: token, ctime: since } = contender
+  const { znode, role, session, czxid, token = czxid, ctime: since } = contender
   return {
     znode,
     ...(role === undefined ? {} : { role }),

@@ -50,6 +50,8 @@ export interface Contender {
   readonly role: 'reader' | 'writer' | 'item' | 'dead' | undefined
   readonly session: number
   readonly czxid: number
+  /** The fencing token, if it is not the czxid. */
+  readonly token?: number | undefined
   readonly ctime: number
 }
 
@@ -228,9 +230,11 @@ function itemOf(
   const end = `/${isLock ? LOCKS : folderOf(item)}`
   if (!parent.endsWith(end)) return undefined
   const path = parent.slice(0, -end.length) || '/'
+  const lockText = isLock ? Buffer.from(znode.data ?? []).toString() : ''
   // The lock of a cancelled job stays until its function ends, but its item is gone.
-  if (isLock && Buffer.from(znode.data ?? []).toString() === CANCELLED)
-    return { kind: 'queue', path }
+  if (lockText === CANCELLED) return { kind: 'queue', path }
+  // The locks of a batch share a czxid, so the leader writes a token before the data of each.
+  const token = Number.parseInt(lockText, 10) || undefined
   const order =
     item.delayMs === 0
       ? { priority: item.priority, sequence: item.sequence ?? found.czxid }
@@ -238,7 +242,7 @@ function itemOf(
   return {
     kind: 'queue',
     path,
-    contender: { ...found, ...order, role: isLock ? undefined : 'item' },
+    contender: { ...found, ...order, token, role: isLock ? undefined : 'item' },
   }
 }
 

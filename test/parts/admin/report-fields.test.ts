@@ -383,3 +383,15 @@ test('keys of stores and limits are counted and looked up, and a wrong path crea
     t.deepEqual(await api(`store?path=${path}&key=k`), { isFound: false })
   t.is(zk.existsSync('/none'), null)
 })
+
+test('each running job of a batch has its own token', async (t) => {
+  const { ensemble, zk, api } = await scene(t)
+  const queue = new Queue(zk, '/q')
+  for (let made = 0; made < 5; made++) await queue.put(String(made))
+  const tokens: number[] = []
+  const run = ({ token }: { token: number }): Promise<void> => new Promise(() => tokens.push(token))
+  queue.consume((_, item) => run(item), { concurrency: 5, attempts: 3 }).catch(() => undefined)
+  await ensemble.until(() => tokens.length === 5)
+  const { recipes } = await api('recipes?path=/q')
+  t.deepEqual(fieldOf('token', recipes[0].holders), tokens)
+})
