@@ -2,18 +2,24 @@
 import test from 'ava'
 import { admin } from '../../../lib/admin/index.js'
 import { fetchExtras } from '../../../lib/admin/queue-extras.js'
+import { dataOfLimits } from '../../../lib/app/session/calls/quota.js'
 import { PERMS, acl, encodeName, open } from '../../../lib/index.js'
 import type { Session } from '../../../lib/index.js'
 import { Queue } from '../../../lib/recipes/index.js'
 import { fetchQueueNames } from '../../../lib/recipes/queue/znodes/worker-format.js'
 import { ensemble } from '../../../lib/testing/index.js'
 import type { Ensemble } from '../../../lib/testing/index.js'
+import { ClientMachine } from '../../simulation/clients/client-machine.js'
+import { Gateways } from '../../simulation/clients/gateways.js'
 import { ask } from '../admin/support.js'
+import { connectFrom } from '../client/simulated.js'
 import { LIMIT_BYTES, oneVoter } from '../recipes/queue/small-state.js'
 import { inBoth } from './support.js'
 
 const MAILS = '/queues/mails'
 const WORKERS = '/zookeeper/workers'
+/** The end of a limit fires no watch, so a worker may take this long to notice it. */
+const NOTICE_MS = 3000
 const idle = (): void => undefined
 
 async function txnsInAMinute(world: Ensemble, zk: Session): Promise<number> {
@@ -93,38 +99,108 @@ test('a namespace lists only its own workers', async (t) => {
   t.deepEqual(await fetchQueueNames(zk, '/queues'), [])
 })
 
-inBoth(test, 'a worker that may not write does not keep trying', async (t, scene) => {
+inBoth(test, 'a worker that may not write waits for the permission', async (t, scene) => {
   const { world, one, zk, errors } = scene
-  await zk.create(WORKERS, '', { acl: acl.world(PERMS.READ) })
-  one.queue('mails').work(idle)
-  await world.advance(1000)
-  t.is(await txnsInAMinute(world, zk), 0)
-  t.deepEqual(errors, [])
-})
-
-inBoth(test, 'a worker does not reveal a name that an ACL hides', async (t, scene) => {
-  const { world, one, zk } = scene
-  await zk.create('/queues', '', { acl: acl.world(PERMS.CREATE | PERMS.ADMIN) })
+  await zk.create(WORKERS, '', { acl: acl.world(PERMS.READ | PERMS.ADMIN) })
   await one.zk.sync('/')
   one.queue('mails').work(idle)
   await world.advance(1000)
-  t.is(zk.existsSync(WORKERS), null)
+  t.is(await txnsInAMinute(world, zk), 0)
+  await zk.setACL(WORKERS, acl.world(PERMS.ALL))
+  await world.advance(NOTICE_MS)
+  t.deepEqual([await fetchExtras(zk, MAILS), errors], [{ workers: 1 }, []])
 })
 
-inBoth(test, 'one process shows at most 100 workers', async (t, scene) => {
+inBoth(test, 'a worker that a quota refuses waits for space or a new limit', async (t, scene) => {
   const { world, one, zk } = scene
-  for (let user = 0; user < 120; user++) one.queue(`user-${user}`).work(idle)
+  // ZooKeeper's tools can set this quota, although `setQuota` refuses it.
+  const limits = `/zookeeper/quota${WORKERS}/zookeeper_limits`
+  await zk.createPath(`${WORKERS}/other`)
+  await zk.createPath(limits, dataOfLimits({ hardCount: 3 }))
+  await zk.create(`/zookeeper/quota${WORKERS}/zookeeper_stats`)
+  await one.zk.sync('/')
+  for (let made = 0; made < 2; made++) one.queue('mails').work(idle)
+  await world.advance(120_000)
+  t.is(await txnsInAMinute(world, zk), 0)
+  t.deepEqual(await fetchExtras(zk, MAILS), {})
+  await zk.delete(`${WORKERS}/other`)
+  await world.advance(NOTICE_MS)
+  t.deepEqual(await fetchExtras(zk, MAILS), { workers: 1 })
+  await zk.setData(limits, dataOfLimits({ hardCount: 4 }))
+  await world.advance(NOTICE_MS)
+  t.deepEqual(await fetchExtras(zk, MAILS), { workers: 2 })
+})
+
+for (const ancestor of ['/', '/shop', '/shop/eu', '/shop/eu/queues'])
+  inBoth(
+    test,
+    `a worker shows its queue's name only while everybody may list ${ancestor}`,
+    async (t, { world, one, two, zk }) => {
+      const names = (): string[] =>
+        zk.existsSync(WORKERS) ? zk.getChildrenSync(WORKERS).children : []
+      const permit = async (perms: number): Promise<void> => {
+        await zk.setACL(ancestor, acl.world(perms))
+        await world.advance(NOTICE_MS)
+      }
+      await zk.createPath('/shop/eu/queues')
+      await permit(PERMS.ALL & ~PERMS.READ)
+      const events: unknown[] = []
+      await zk.addWatch(WORKERS, 'persistentRecursive', (event) => void events.push(event))
+      for (const shared of [one, two])
+        (await open({ session: shared.zk.namespace('/shop/eu'), onError: idle }))
+          .queue('mails')
+          .work(idle)
+      await world.advance(10_000)
+      t.deepEqual(events, [])
+      await permit(PERMS.ALL)
+      t.deepEqual(await fetchExtras(zk, `/shop/eu${MAILS}`), { workers: 2 })
+      await permit(PERMS.ALL & ~PERMS.READ)
+      t.deepEqual(names(), [])
+      await world.advance(120_000)
+      t.is(await txnsInAMinute(world, zk), 0)
+    },
+    1,
+  )
+
+inBoth(test, 'one process shows 100 workers, and another when one stops', async (t, scene) => {
+  const { world, one, zk } = scene
+  const workers = Array.from({ length: 120 }, (_, user) => one.queue(`user-${user}`).work(idle))
   await world.advance(10_000)
   t.is(zk.getChildrenSync(WORKERS).children.length, 100)
+  for (const worker of workers.slice(0, 5)) await worker.stop()
+  await world.advance(1000)
+  const names = await fetchQueueNames(zk, '/queues')
+  t.deepEqual([names.length, names.includes('user-104')], [100, true])
 })
 
-test('an idle worker takes no space in a state that is nearly full', async (t) => {
+test('an idle worker takes no space while the state is nearly full', async (t) => {
   const { world, zk: first } = await oneVoter(t)
   const zk = await first.replica.openSession({ resume: true })
   await zk.create('/large', Buffer.alloc(0.8 * LIMIT_BYTES))
   ;(await open({ session: zk })).queue('mails').work(idle)
   await world.advance(10_000)
   t.is(zk.existsSync(WORKERS), null)
+  await zk.delete('/large')
+  await world.advance(NOTICE_MS)
+  t.deepEqual(await fetchExtras(zk, MAILS), { workers: 1 })
+})
+
+test('the worker of a client that a full state has refused waits for space', async (t) => {
+  const { world, zk } = await oneVoter(t)
+  const gateways = new Gateways(world)
+  const machine = new ClientMachine(gateways, 'one')
+  const session = await connectFrom(machine, gateways.connectString, { resume: true })
+  await session.create('/filler')
+  const options = { sequential: true, ephemeral: true }
+  for (const bytes of [200_000, 30_000, 4000, 0])
+    while (await zk.create('/filler/n', Buffer.alloc(bytes), options).catch(() => false));
+  ;(await open({ session })).queue('mails').work(idle)
+  await world.advance(10_000)
+  t.is(await txnsInAMinute(world, zk), 0)
+  t.deepEqual(await fetchExtras(zk, MAILS), {})
+  await zk.deleteRecursive('/filler')
+  await world.advance(NOTICE_MS)
+  t.deepEqual(await fetchExtras(zk, MAILS), { workers: 1 })
 })
 
 test('a worker that starts on a backlog needs no empty txns for its tokens', async (t) => {

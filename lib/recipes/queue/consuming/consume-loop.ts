@@ -181,7 +181,7 @@ export class ConsumeLoop {
         this.#plan.concurrency,
       )
     if (rules) void index.lookUpQuota()
-    if (this.#plan.showsPresence) void showPresence(session, queue, ending.signal)
+    if (this.#plan.showsPresence) showPresence(session, queue, ending.signal)
     const { onEnd } = this.#waiter
     if (keepDead) trimDeadLetters(session, queue, keepDead, ending.signal).catch(onEnd)
     if (keepCompleted) trimCompleted(session, queue, keepCompleted, ending.signal).catch(onEnd)
