@@ -21,13 +21,14 @@ import type { Claim } from './claim.js'
 
 /** Like `multiInReserve`, but the multi and its folders may also exceed a hard quota. */
 export function multiOverQuota(
-  { session, queue, item }: Claim,
+  { session, queue, item }: Pick<Claim, 'session' | 'queue' | 'item'>,
   ops: readonly Op[],
+  signal?: AbortSignal,
 ): Promise<Results> {
   return withQuotaReserve(queue, (reserving) =>
     reserving.length === 0
-      ? multiInFolders(session, ops, item.isTemporary)
-      : sendReserving(session, ops, reserving),
+      ? multiInFolders(session, ops, item.isTemporary, signal)
+      : sendReserving(session, ops, reserving, signal),
   )
 }
 
@@ -68,6 +69,7 @@ async function sendReserving(
   session: Coordinator,
   ops: readonly Op[],
   reserving: readonly Op[],
+  signal: AbortSignal | undefined,
 ): Promise<Results> {
   const create = (folder: string): Promise<unknown> =>
     session.patient
@@ -77,8 +79,8 @@ async function sendReserving(
       })
   const results = await withParents(
     () => () => Promise.all(foldersOf(ops).map(create)),
-    () => rewrite(session, [...ops, ...reserving]),
-    undefined,
+    () => rewrite(session, [...ops, ...reserving], signal),
+    signal,
     (error) => failedOp(ops, error)?.kind === 'create',
   )
   return results.slice(0, ops.length)

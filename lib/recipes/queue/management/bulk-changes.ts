@@ -24,7 +24,7 @@ import { deadLetterDeletion, retryDeadLetter } from './dead-letter.js'
 import { forgetRemoved, removalOf } from './item-changes.js'
 import { fetchDetails } from './item-details.js'
 import type { ListedItem } from './item-details.js'
-import { multiInFolders } from '../znodes/queue-folders.js'
+import { multiOverQuota } from '../index/full-quota.js'
 import { RACE_CODES, TEMPORARY_ITEMS, keyPrefixIn } from '../znodes/queue-format.js'
 import { fetchByState } from '../index/item-scan.js'
 import type { ScannedItem, QueueState } from '../index/item-scan.js'
@@ -155,7 +155,7 @@ export async function removeScanned(
     const onError = (error: unknown): void =>
       void (RACE_CODES.includes(codeOf(error)) || errors.push(error))
     const sendAlone = (): Promise<void> =>
-      multiInFolders(session, ops, found.item.isTemporary, signal).then(onApplied, onError)
+      multiOverQuota({ session, queue, item: found.item }, ops, signal).then(onApplied, onError)
     return [{ ops, onApplied, sendAlone }]
   }
   const parts = await Promise.all(batch.map(partOf))

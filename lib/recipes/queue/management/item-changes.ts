@@ -42,6 +42,7 @@ import {
 import type { ItemName } from '../znodes/queue-format.js'
 import type { Target } from '../producing/call-order.js'
 import type { NewItem } from '../producing/put-pipeline.js'
+import { multiOverQuota } from '../index/full-quota.js'
 import { locate } from '../index/item-scan.js'
 import { log, logJob } from '../queue-log.js'
 
@@ -82,7 +83,7 @@ export async function cancelItem(
 ): Promise<boolean> {
   const ops = await abortable(removalOf(session, queue, item), signal)
   if (ops === undefined) return false
-  await multiInFolders(session, ops, item.isTemporary, signal)
+  await multiOverQuota({ session, queue, item }, ops, signal)
   logJob({ session, queue, item }, 'was cancelled')
   await forgetRemoved(session, queue, [item.name])
   return true
@@ -126,8 +127,13 @@ export async function removalOf(
   if (stat) return isParkingLock(stat) ? [...deletions, op.delete(lock, stat.version)] : undefined
   if (item.delayMs > 0) return deletions
   // Create the folder first: each refused write costs a client a round trip, even if many were sent
-  // together.
-  if (!folderStat) await Promise.all(createFolder(session, parentOf(lock), item.isTemporary))
+  // together. Under a full quota, `multiOverQuota` creates it.
+  if (!folderStat)
+    await Promise.all(createFolder(session, parentOf(lock), item.isTemporary)).catch(
+      (error: unknown) => {
+        if (codeOf(error) !== 'QUOTA_EXCEEDED') throw error
+      },
+    )
   return [...deletions, ...unlockedCheck(queue, item)]
 }
 

@@ -42,6 +42,14 @@ test('a queue under a full quota runs one job at a time', async (t) => {
   t.like(await queue.counts(), { waiting: 4, running: 1 })
 })
 
+test('cancel and clear remove jobs under a full quota', async (t) => {
+  const { zk, queue } = await oneVoter(t)
+  for (const id of 'abc') await queue.put('', { id })
+  await zk.setQuota('/q', { hardCount: 1 })
+  t.true(await queue.cancel('a'))
+  t.is(await queue.clear('waiting'), 2)
+})
+
 test('completed jobs do not take a full quota from the producers for good', async (t) => {
   const { world, zk, queue } = await oneVoter(t)
   await zk.create('/q', '')
