@@ -173,6 +173,7 @@ test('a result is sent at once, or at the end of the tick while a lock is in fli
       resumes: false,
       signals: [],
       showsPresence: false,
+      listener: undefined,
     }
     void new ConsumeLoop(zk.session, plan, new RunningItems()).run()
     await tick()
