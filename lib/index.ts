@@ -12,6 +12,7 @@ export type {
   JobEvent,
   QueueWorker,
   QueueWorkerEvents,
+  WorkerListening,
 } from './open/queue-worker.js'
 export type { SharedLimit, SharedLimitOptions } from './open/shared-limit.js'
 export type {

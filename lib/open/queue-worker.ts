@@ -1,5 +1,6 @@
 /** The handle of a queue's worker, and its events. */
 import { Listeners } from '../app/api/listeners.js'
+import type { AlwaysSet } from '../app/session/compatible-types.js'
 import type { Coordinator } from '../app/session/coordinator.js'
 import type { ErrorContext } from '../app/session/service.js'
 import type { AttemptListener, QueueItem } from '../recipes/queue/dequeuing/queue-item.js'
@@ -14,7 +15,7 @@ export interface JobEvent<T> {
   readonly id: string | undefined
   /** The job's `key`, if it was put with one. */
   readonly key: string | undefined
-  /** The job's value, as it is stored. */
+  /** The job's value. */
   readonly value: T
   /** The number of the attempt, from 1. Crashes do not count. */
   readonly attempt: number
@@ -24,7 +25,7 @@ export interface JobEvent<T> {
 export interface CompletedJobEvent<T, Result> extends JobEvent<T> {
   /**
    * What the job's function has returned, also without `keepCompleted`. It is `undefined` if the
-   * function has called `item.done()`.
+   * function has awaited `item.done()`.
    */
   readonly result: Result
 }
@@ -51,59 +52,62 @@ export interface QueueWorkerEvents<T, Result> {
   failed: (job: FailedJobEvent<T>) => unknown
 }
 
+/** The type of the methods `on`, `once` and `off` of a {@link QueueWorker}. */
+export type WorkerListening<T, Result> = <Name extends keyof QueueWorkerEvents<T, Result>>(
+  name: Name,
+  listener: QueueWorkerEvents<T, Result>[Name],
+) => QueueWorker<T, Result>
+
+/** These members are optional, so that a test double of an earlier release still compiles. */
+interface ListeningMethods {
+  /**
+   * Adds a listener for the event `completed` or `failed`, and returns the worker. `shared.drain()`
+   * and a graceful shutdown wait for an async listener, but the next job and `stop` do not. An
+   * error of the listener goes to the option `onError` of `open`, and has no effect on the job.
+   *
+   * @throws TypeError (`BAD_ARGUMENTS`) if there is no event of that name.
+   */
+  readonly on?: unknown
+  /** Like `on`, but the listener is removed before its first call. */
+  readonly once?: unknown
+  /** Removes a listener that `on` or `once` has added. */
+  readonly off?: unknown
+}
+
 /**
  * The handle of a worker, from {@link SharedQueue.work}. It stops the worker, and reports what
- * becomes of the jobs that this worker takes.
+ * becomes of the jobs that this worker takes. {@link QueueWorkerEvents} lists the events.
  *
  * An event is lost if the process or its session ends just after the write. So do in the job's
- * function whatever must not be lost. A job that is cancelled or requeued causes no event.
+ * function whatever must not be lost. An attempt causes no event if its job is cancelled or
+ * requeued, or if `close` cuts it off. A job that is replaced while it runs is neither completed
+ * nor dead, because it runs again.
  *
  * @typeParam T The value of a job.
  * @typeParam Result What the job's function returns, as stated with `withResults`.
+ * @example
+ * ```ts
+ * import { open } from 'vivarium'
+ *
+ * const shared = await open()
+ * const lengths = shared.queue<string>('lengths')
+ * const worker = lengths.work((text) => text.length)
+ * worker.on('completed', ({ value, result }) => {
+ *   console.log(value, result) // prints: hello 5
+ *   void shared.drain()
+ * })
+ * await lengths.put('hello')
+ * ```
  */
-export interface QueueWorker<T = unknown, Result = unknown> extends Running {
-  /**
-   * Adds a listener for the event `completed` or `failed`. The next job does not wait for an async
-   * listener, but a graceful shutdown does. An error of the listener goes to the option `onError`
-   * of `open`, and has no effect on the job.
-   *
-   * @throws TypeError (`BAD_ARGUMENTS`) if there is no event of that name.
-   * @example
-   * ```ts
-   * import { open } from 'vivarium'
-   *
-   * const shared = await open()
-   * const lengths = shared.queue<string>('lengths')
-   * const worker = lengths.work((text) => text.length)
-   * worker.on('completed', ({ value, result }) => {
-   *   console.log(value, result) // prints: hello 5
-   *   void shared.drain()
-   * })
-   * await lengths.put('hello')
-   * ```
-   */
-  on<Name extends keyof QueueWorkerEvents<T, Result>>(
-    name: Name,
-    listener: QueueWorkerEvents<T, Result>[Name],
-  ): this
-  /** Like {@link QueueWorker.on}, but the listener is removed before its first call. */
-  once<Name extends keyof QueueWorkerEvents<T, Result>>(
-    name: Name,
-    listener: QueueWorkerEvents<T, Result>[Name],
-  ): this
-  /** Removes a listener that `on` or `once` has added. */
-  off<Name extends keyof QueueWorkerEvents<T, Result>>(
-    name: Name,
-    listener: QueueWorkerEvents<T, Result>[Name],
-  ): this
-}
+export interface QueueWorker<T = unknown, Result = unknown>
+  extends Running, AlwaysSet<ListeningMethods, WorkerListening<T, Result>> {}
 
 type Item = QueueItem<Coordinator>
 
 /** Turns the ends of attempts into the events of one worker. */
 export class WorkerEvents<T> implements AttemptListener {
   readonly #listeners = new Listeners<QueueWorkerEvents<T, unknown>>(['completed', 'failed'])
-  readonly #results = new WeakMap<Item, unknown>()
+  readonly #runs = new WeakMap<Item, { readonly value: T; readonly result: unknown }>()
   readonly #service: OpenService
   readonly #context: ErrorContext
   readonly #valueOf: (data: Buffer) => T | undefined
@@ -130,29 +134,33 @@ export class WorkerEvents<T> implements AttemptListener {
   }
 
   /** Called when the job's function has returned. */
-  onResult(item: Item, result: unknown): void {
-    if (this.#listeners.has('completed')) this.#results.set(item, result)
+  onResult(item: Item, value: T, result: unknown): void {
+    this.#runs.set(item, { value, result })
   }
 
   onCompleted(item: Item): void {
     if (!this.#listeners.has('completed')) return
-    const job = this.#eventOf(item)
-    const event = { ...job, value: job.value as T, result: this.#results.get(item) }
+    const run = this.#runs.get(item) ?? {
+      value: this.#valueOf(item.place.stored)!,
+      result: undefined,
+    }
+    const event = { ...fieldsOf(item), ...run }
     this.#listeners.emitEach('completed', (listener) => this.#call(() => listener(event)))
   }
 
   onFailed(item: Item, error: unknown, isDead: boolean): void {
-    if (!this.#listeners.has('failed')) return
-    const event = { ...this.#eventOf(item), error, isDead }
+    const isCutOff = !isDead && this.#service.session.endReason !== undefined
+    if (isCutOff || !this.#listeners.has('failed')) return
+    const event = { ...fieldsOf(item), value: this.#valueOf(item.place.stored), error, isDead }
     this.#listeners.emitEach('failed', (listener) => this.#call(() => listener(event)))
-  }
-
-  #eventOf({ attempt, place }: Item): JobEvent<T | undefined> {
-    const { id, key } = idAndKeyOf(place.claim.item, place.metadata)
-    return { id, key, value: this.#valueOf(place.stored), attempt }
   }
 
   #call(listener: () => unknown): void {
     void callListener(this.#service, this.#context, listener)
   }
+}
+
+function fieldsOf({ attempt, place }: Item): Omit<JobEvent<unknown>, 'value'> {
+  const { id, key } = idAndKeyOf(place.claim.item, place.metadata)
+  return { id, key, attempt }
 }

@@ -24,7 +24,7 @@ import type { JobRate } from './consuming/job-throttle.js'
 import type { ConsumePlan } from './consuming/consume-loop.js'
 import { DELAY_MS_MAX, delayOf } from './index/delay-scheduler.js'
 import { RETRY_DELAY_MS_MAX, idMarkerOf, isHashed, keyPrefixOf } from './znodes/queue-format.js'
-import type { QueueItem } from './dequeuing/queue-item.js'
+import type { AttemptListener, QueueItem } from './dequeuing/queue-item.js'
 import type { NewItem } from './producing/put-pipeline.js'
 import { checkCount, retryRules } from './consuming/retries.js'
 import type { RetryDelay, RetryOptions } from './consuming/retries.js'
@@ -170,6 +170,9 @@ export interface ConsumeOptions<Delay = number> extends RequestOptions, RetryOpt
   readonly onError?: ((error: unknown, item: QueueItem<Coordinator>) => void) | undefined
 }
 
+/** The key under which `open` passes a listener in the options of `consume`. */
+export const ATTEMPT_LISTENER: unique symbol = Symbol('attempt listener')
+
 export const CONSUME_OPTIONS: OptionSet<ConsumeOptions> = {
   signal: true,
   attempts: true,
@@ -288,7 +291,9 @@ export function checkState(state: unknown, states: readonly string[]): void {
 /** @throws TypeError (`BAD_ARGUMENTS`) if an argument of `consume` is invalid. */
 export function checkConsume(
   consumer: unknown,
-  options: ConsumeOptions<number | RetryDelay> | undefined,
+  options:
+    | (ConsumeOptions<number | RetryDelay> & { readonly [ATTEMPT_LISTENER]?: AttemptListener })
+    | undefined,
 ): Pick<
   ConsumePlan,
   | 'consumer'
@@ -299,6 +304,7 @@ export function checkConsume(
   | 'keepDead'
   | 'keepCompleted'
   | 'onError'
+  | 'listener'
 > {
   checkOptions(options, CONSUME_OPTIONS)
   checkFunction('a consumer', consumer)
@@ -324,6 +330,7 @@ export function checkConsume(
     concurrency,
     timeoutMs,
     rules: retryRules(options),
+    listener: options?.[ATTEMPT_LISTENER],
     onError: (error, item) => {
       try {
         onError?.(error, item)

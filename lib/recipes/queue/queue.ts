@@ -51,7 +51,7 @@ import { idMarkerOf, parseItemName } from './znodes/queue-format.js'
 import { indexOf, knownIndex } from './index/queue-index.js'
 import { claimFirst } from './index/claim.js'
 import type { Claim } from './index/claim.js'
-import type { AttemptListener, QueueItem } from './dequeuing/queue-item.js'
+import type { QueueItem } from './dequeuing/queue-item.js'
 import { PUT_OPTIONS, checkConsume, checkPause, checkPut, checkState } from './queue-options.js'
 import type {
   CancelOptions,
@@ -611,15 +611,6 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
    * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid.
    */
   consume(consumer: Consumer<S>, options?: ConsumeOptions<number | RetryDelay>): Promise<never> {
-    return this.consumeFor(undefined, consumer, options)
-  }
-
-  /** Like `consume`, and tells the listener how attempts end. Used only by `open`. @internal */
-  consumeFor(
-    listener: AttemptListener | undefined,
-    consumer: (data: Buffer, item: QueueItem<S>) => unknown,
-    options: ConsumeOptions<number | RetryDelay> | undefined,
-  ): Promise<never> {
     const name = `the consumer of ${this.path}`
     return longRunning(this.#session, name, options?.signal, async (stop) => {
       const checked = checkConsume(consumer, options)
@@ -632,7 +623,6 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
         context: new CallerContext(),
         late: new LateResults(this.#session),
         results: checked.keepCompleted && new ResultWriter(this.#session, evicts, checked.onError),
-        listener,
         runSchedules,
         showsPresence: this.showsWorkers,
         resumes,

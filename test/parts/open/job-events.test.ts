@@ -1,5 +1,6 @@
 /** The ids of `add`, the facts of a running item, and the events of a worker. */
 import { AsyncLocalStorage } from 'node:async_hooks'
+import { once } from 'node:events'
 import test from 'ava'
 import type { QueueWorker } from '../../../lib/index.js'
 import { Queue } from '../../../lib/recipes/index.js'
@@ -67,6 +68,8 @@ inBoth(test, 'a worker reports each end of an attempt once', async (t, { world, 
     async (value, item) => {
       if (value === 'requeued' && item.attempt === 1 && !seen.has(value))
         return (seen.add(value), item.requeue())
+      if (value === 'postponed' && !seen.has(value))
+        return (seen.add(value), item.requeue().then(fail))
       if (value === 'buried') return item.bury('hopeless')
       if (value === 'acknowledged') return item.done().then(fail)
       if (value === 'cancelled') return queue.cancel(value, { running: true }).then(fail)
@@ -76,7 +79,16 @@ inBoth(test, 'a worker reports each end of an attempt once', async (t, { world, 
     { attempts: 2 },
   )
   const [seen, events] = [new Set<string>(), eventsOf(worker)]
-  const values = ['good', 'requeued', 'buried', 'acknowledged', 'cancelled', 'retried', 'broken']
+  const values = [
+    'good',
+    'requeued',
+    'postponed',
+    'buried',
+    'acknowledged',
+    'cancelled',
+    'retried',
+    'broken',
+  ]
   for (const value of values) {
     await two.queue('q').add(value, { id: value })
     await world.advance(10_000)
@@ -87,6 +99,7 @@ inBoth(test, 'a worker reports each end of an attempt once', async (t, { world, 
   t.deepEqual(events, [
     ['good', 1, 4],
     ['requeued', 1, 8],
+    ['postponed', 1, 9],
     ['buried', 1, 'hopeless', 'dead'],
     ['acknowledged', 1, undefined],
     ['retried', 1, 'Error: broken', 'stays'],
@@ -159,4 +172,48 @@ inBoth(test, 'a drain waits for the listeners of its last jobs', async (t, { wor
   await world.advance(500)
   t.true(await one.drain())
   t.deepEqual(seen, ['of on', true])
+})
+
+inBoth(
+  test,
+  'a listener that comes after the return gets value and result',
+  async (t, { world, one }) => {
+    let isValid = true
+    const queue = one.queue('q', { validate: (value) => (isValid ? value : fail()) })
+    await queue.add('a')
+    const events: unknown[] = []
+    const worker = queue.work(() => {
+      isValid = false
+      one.zk.clock.setTimer(0, () =>
+        worker.once('completed', ({ value, result }) => events.push(value, result)),
+      )
+      return 42
+    })
+    await world.advance(1000)
+    t.deepEqual(events, ['a', 42])
+  },
+)
+
+inBoth(test, 'an attempt that close cuts off is not reported', async (t, { world, one }) => {
+  const queue = one.queue('q')
+  const events = eventsOf(queue.work((_, { signal }) => once(signal, 'abort').then(fail)))
+  await queue.add('a')
+  await world.advance(1000)
+  await one.close()
+  await world.advance(1000)
+  t.deepEqual(events, [])
+})
+
+inBoth(test, 'a job that fails just after its cancellation is not reported', async (t, scene) => {
+  const { world, zk, one, two } = scene
+  // The job fails when the leader has the cancellation, and its own process does not yet.
+  const job = async (_: unknown, { id, path }: { id: string | undefined; path: string }) => {
+    const isGone = new Promise((resolve) => void zk.existsSync(path, { watch: resolve }))
+    void two.queue('q').cancel(id!, { running: true })
+    return isGone.then(fail)
+  }
+  const events = eventsOf(one.queue('q').work(job))
+  await one.queue('q').add('a')
+  await world.advance(5000)
+  t.deepEqual(events, [])
 })

@@ -306,7 +306,14 @@ export const joined = new GroupMembership(zk, '/a').join('a', { leaveOnShutdown:
 
 const FOR_FAILOVER = `
 import { join, open } from 'vivarium'
+import type { Running, SharedQueue } from 'vivarium'
+declare const queue: SharedQueue<string>
+declare const running: Running
 
+export const handles = [queue.work(() => {})]
+handles.push(running)
+export const fake: Pick<SharedQueue<string>, 'work'> = { work: () => running }
+const worker = queue.work(() => worker.stop())
 export const opened = open({ electionTimeout: 5000 })
 export const route: string | undefined = (await join({ dir: 'a', electionTimeout: 1000 })).replica.status().route
 `

@@ -66,6 +66,7 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
   #mayKnow = false
   #hasSignal = false
   #isSettling = false
+  #isRequeued = false
   #isCancelled = false
   #hasEnded = false
   #progress: ProgressWriter | undefined
@@ -175,8 +176,8 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
 
   /**
    * True if a failure of this attempt makes the item a dead letter, because its `attempts` are used
-   * up. It is false for an item of `takeLocked`. Assigning to this property changes nothing in the
-   * queue.
+   * up. The item still runs again if it loses its lock or is replaced. It is false for an item of
+   * `takeLocked`. Assigning to this property changes nothing in the queue.
    */
   get isLastAttempt(): boolean {
     return this.attempt >= (this.attemptsMax() ?? Infinity)
@@ -187,9 +188,9 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
   }
 
   /**
-   * The time of the `put`, by the leader's clock. For an item without an id and a key, it is reset
-   * when a delay ends and by a `requeue` that moves it. Assigning to this property changes nothing
-   * in the queue.
+   * The time of the `put`, by the leader's clock. It is reset when a dead letter is retried. For an
+   * item without an id and a key, it is also reset when a delay ends and by a `requeue` that moves
+   * it. Assigning to this property changes nothing in the queue.
    */
   get createdAt(): Date {
     return dateOf(createdAtOf(this.place))
@@ -279,9 +280,9 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
     return this.#consumer && (this.place.metadata.attempts ?? this.#consumer.rules?.attempts)
   }
 
-  /** True once `settle` has begun to store a result. Used only by `Queue`. @internal */
+  /** True once the attempt has a result, or was requeued. Used only by `Queue`. @internal */
   isSettled(): boolean {
-    return this.#isSettling
+    return this.#isSettling || this.#isRequeued
   }
 
   /** Keeps the lock through a step until `stopKeepingLock`. Used only by `Queue`. @internal */
@@ -337,8 +338,10 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
     } catch (error) {
       if (codeOf(error) === 'DATA_TOO_LARGE') throw error
       // A cancellation may have come before this write, and its event after it.
-      if (codeOf(error) === 'NO_NODE' && (await isCancelled(this.place)))
+      if (codeOf(error) === 'NO_NODE' && (await isCancelled(this.place))) {
+        this.#isCancelled = true
         return await releaseCancelled(this.place)
+      }
       const unlocking = unlock(this.place)
       if (codeOf(error) !== 'BAD_VERSION') throw error
       logJob(this.place.claim, 'was replaced while it ran, and runs again')
@@ -376,6 +379,7 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
   async requeue(options?: RequeueOptions): Promise<void> {
     const delayMs = requeueDelayMs(options)
     this.#mayKnow = true
+    this.#isRequeued ||= !this.#hasEnded
     if (this.#isCancelled && this.held) return this.done()
     if (options?.atEnd !== true && delayMs === 0) return this.#ownership.release()
     if (!this.held) return
