@@ -9,6 +9,7 @@ import { ELECTION } from './election.js'
 import { FAILOVER } from './failover.js'
 import { FEWER_WRITES } from './fewer-writes.js'
 import { HANDOVER } from './handover.js'
+import { ORDERLY_ENDS } from './orderly-ends.js'
 import { PLATFORM } from './platform.js'
 import { QUOTAS } from './quotas.js'
 import { RECIPES } from './recipes.js'
@@ -31,6 +32,7 @@ export const GROUPS: Readonly<Record<string, readonly Bug[]>> = {
   failover: FAILOVER,
   platform: PLATFORM,
   recipes: RECIPES,
+  'orderly-ends': ORDERLY_ENDS,
   quotas: QUOTAS,
   supervisor: SUPERVISOR,
 }

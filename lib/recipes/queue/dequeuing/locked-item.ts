@@ -13,7 +13,7 @@ import { joinPath } from '../../../core/protocol/path.js'
 import { implicitParentOptions } from '../../../core/protocol/retention.js'
 import { checkSameZnode, op } from '../../../app/api/op.js'
 import type { Op } from '../../../app/api/op.js'
-import { INTERRUPTED, ignoring } from '../../../app/api/ignored-errors.js'
+import { INTERRUPTED, ignore, ignoring } from '../../../app/api/ignored-errors.js'
 import { isStateAbove } from '../../common/budgets.js'
 import { fetchStat } from '../../common/reads.js'
 import { deleteOwn } from '../../common/contender-znodes.js'
@@ -22,10 +22,12 @@ import { multiOverQuota } from '../index/full-quota.js'
 import { multiInFolders, multiInReserve } from '../znodes/queue-folders.js'
 import {
   DEAD_LETTERS,
+  LOCKS,
   truncated,
   deadLetterCreation,
   failureOf,
   parkingLockCreation,
+  pathIn,
   metadataText,
   markerDeletions,
   markerPathsOf,
@@ -76,15 +78,49 @@ export function createdAtOf({ marker, stat }: LockedItem): number {
   return (marker ?? stat).ctime
 }
 
-type HeldLock = Pick<LockedItem, 'claim' | 'lock' | 'lockZxid' | 'delivery' | 'hasWill'>
+type Attempt = Pick<LockedItem, 'claim' | 'delivery' | 'hasWill'>
+type HeldLock = Attempt & Pick<LockedItem, 'lock' | 'lockZxid'>
 
-export function removeDeliveryRecord({
-  claim,
-  delivery,
-  hasWill,
-}: Pick<HeldLock, 'claim' | 'delivery' | 'hasWill'>): void {
-  if (delivery !== undefined && !hasWill)
+/** The attempts whose will is revoked. */
+const revoked = new WeakSet<Claim>()
+
+/** True if the attempt has created a delivery record, which must go before its lock. */
+function hasRecord({ claim, delivery, hasWill }: Attempt): boolean {
+  return delivery !== undefined && (!hasWill || revoked.has(claim))
+}
+
+/**
+ * @param hasLapsed True after a lapse of the session's lease. A leader may then have executed the
+ *   will, and have lost its quorum before it could end the session.
+ */
+export function removeDeliveryRecord(attempt: Attempt, hasLapsed: boolean = false): void {
+  const { claim, delivery } = attempt
+  if (delivery !== undefined && (hasLapsed || hasRecord(attempt)))
     deleteOwn(claim.session, delivery).catch(ignoring('delete a delivery record', INTERRUPTED))
+}
+
+/**
+ * Keeps the end of the session from counting as a crash of the item, which stays locked.
+ *
+ * A will is revoked by an ephemeral at the path of its record. The leader then cannot create the
+ * record, and deletes that ephemeral with the lock. The lock itself must not be written, because
+ * that would park the item.
+ */
+export function excuse(attempt: Attempt): void {
+  const { claim, delivery, hasWill } = attempt
+  if (delivery === undefined || !hasWill) return removeDeliveryRecord(attempt)
+  if (revoked.has(claim)) return
+  revoked.add(claim)
+  const { session, queue, item } = claim
+  const ops = [
+    op.check(pathIn(queue, LOCKS, item.name)),
+    op.create(delivery, '', { ephemeral: true }),
+  ]
+  multiInFolders(session, ops, item.isTemporary).catch((error: unknown) => {
+    if (codeOf(error) === 'NODE_EXISTS') return
+    revoked.delete(claim)
+    ignore(error, 'revoke the will of a job', 'NO_NODE', 'QUOTA_EXCEEDED', INTERRUPTED)
+  })
 }
 
 /**
@@ -122,10 +158,9 @@ export async function releaseCancelled(locked: HeldLock): Promise<undefined> {
   await Promise.all([...deletions, unlock(locked)])
 }
 
-export function unlockingOf({ lock, delivery, hasWill }: HeldLock): Op[] {
-  return delivery === undefined || hasWill
-    ? [op.delete(lock)]
-    : [op.delete(delivery), op.delete(lock)]
+export function unlockingOf(locked: HeldLock): Op[] {
+  const { lock, delivery } = locked
+  return hasRecord(locked) ? [op.delete(delivery!), op.delete(lock)] : [op.delete(lock)]
 }
 
 /** Returns the check that fails a multi if a `put` has replaced the item since it was locked. */
@@ -207,7 +242,7 @@ export async function bury(locked: LockedItem, data: Buffer, error: unknown): Pr
   ]
   const isLong = failure.error.length > RESERVED_ERROR_LENGTH_MAX
   const small = isLong ? truncated(failure) : { ...failure, stack: undefined }
-  const onClose = (): void => removeDeliveryRecord(locked)
+  const onClose = (): void => excuse(locked)
   const endJob = session.jobs.begin({ name: `the item ${locked.claim.path}`, onClose })
   try {
     const refusal =

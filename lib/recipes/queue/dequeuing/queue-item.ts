@@ -17,6 +17,7 @@ import {
   bury,
   completionOf,
   createdAtOf,
+  excuse,
   isCancelled,
   learnVersion,
   parkIfTooLarge,
@@ -79,7 +80,7 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
     this.place = place
     const { claim, lock, lockZxid } = place
     // Closing the session is an orderly end, and must not count as a crash.
-    const onClose = (): void => (this.#isSettling ? undefined : removeDeliveryRecord(place))
+    const onClose = (): void => (this.#isSettling ? undefined : excuse(place))
     this.#endJob = claim.session.jobs.begin({ name: `the item ${this.path}`, onClose })
     this.#ownership = new Ownership(claim.session, { path: lock, czxid: lockZxid }, () => {
       this.#hasEnded = true
@@ -96,8 +97,11 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
             ? 'the thread was blocked'
             : 'the session has ended or is cut off',
         )
-      removeDeliveryRecord(place)
-      this.#ownership.afterKeeping(() => claim.release())
+      if (this.#ownership.isKept) excuse(place)
+      this.#ownership.afterKeeping(() => {
+        removeDeliveryRecord(place, this.#lapse !== undefined)
+        claim.release()
+      })
       this.#endJob()
     })
     if (claim.index.has(claim.entry)) claim.index.onRemoval.set(claim.entry, this.#onRemoval)

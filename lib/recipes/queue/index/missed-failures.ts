@@ -38,9 +38,16 @@ export class MissedFailures {
     if (this.#index.has(entry)) this.#index.retries.onStat(entry, stat)
   }
 
-  /** Call it when the item's lock, error record or backoff override was created or deleted. */
+  /**
+   * Call it when the item's lock, one of its records or a backoff override was created or deleted.
+   *
+   * An item with a delivery record is read too. The end of a session may have deleted that record
+   * with the lock, and a client can see the lock's deletion first. It has seen both after the read.
+   */
   onRecordChange(entry: IndexEntry): void {
-    if (entry.claims === 0 && this.#index.records.showsFailure(entry.name))
+    const { records } = this.#index
+    if (entry.claims > 0) return
+    if (records.showsFailure(entry.name) || records.deliveries.has(entry.name))
       this.#suspects.add(entry)
   }
 

@@ -1,0 +1,214 @@
+// Only a crash or an expiry counts against a job, whether its lock has a will or a delivery record.
+// `VIVARIUM_SEEDS=300` runs more seeds.
+import test from 'ava'
+import type { ExecutionContext } from 'ava'
+import { Random } from '../../../../lib/core/base/random.js'
+import { DELIVERY_WILL, hasSurvived } from '../../../../lib/recipes/queue/znodes/queue-format.js'
+import type { Coordinator, Session } from '../../../../lib/index.js'
+import { Queue } from '../../../../lib/recipes/index.js'
+import type { Ensemble } from '../../../../lib/testing/index.js'
+import { ClientMachine } from '../../../simulation/clients/client-machine.js'
+import { Gateways } from '../../../simulation/clients/gateways.js'
+import { namesIn, scene, stepClock } from '../support.js'
+
+const SEEDS = Number(process.env['VIVARIUM_SEEDS'] ?? 3)
+const QUEUES = ['/mails', '/videos', '/reports']
+const JOBS = 6
+const HOUR_MS = 3_600_000
+
+/** What the default shutdown of a worker does before it kills its process. */
+function giveUpJobs(session: Session): Promise<void> {
+  session.jobs.all.close()
+  return session.sync()
+}
+
+async function loseJobsByStep(world: Ensemble, session: Session): Promise<void> {
+  stepClock(session, HOUR_MS)
+  await world.until(() => session.jobs.busyNames.length === 0)
+  await world.advance(100)
+}
+
+/** The jobs that one process runs. They end only by `end`. */
+function work(session: Coordinator, queue: string, concurrency: number, deaths = 100) {
+  const running = new Map<string, () => void>()
+  const stopping = new AbortController()
+  const job = (data: Buffer): Promise<void> =>
+    new Promise((resolve) => running.set(String(data), resolve))
+  new Queue(session, queue)
+    .consume(job, { attempts: 100, deaths, concurrency, signal: stopping.signal, onError() {} })
+    .catch(() => undefined)
+  const end = (): void => running.forEach((resolve) => resolve())
+  return { running, end, stop: () => stopping.abort() }
+}
+
+const ENDS = ['crash', 'close', 'shutdown', 'early shutdown', 'step and shutdown'] as const
+
+async function endProcesses(t: ExecutionContext, seed: number): Promise<void> {
+  const random = new Random(seed)
+  const { world, sessions } = await scene(t, { seed })
+  const [observer] = sessions
+  for (const path of QUEUES) {
+    const queue = new Queue(observer, path, { temporary: random.chance(0.5) })
+    await Promise.all(Array.from({ length: JOBS }, (_, at) => queue.put(`${path} ${at}`)))
+  }
+  // The locks of that queue have no wills.
+  await observer.setQuota(QUEUES[0]!, { hardCount: 1000 })
+  const start = (session: Session) =>
+    QUEUES.map((path) => work(session, path, 1 + random.integer(3)))
+  const processes = sessions.slice(1).map((session) => ({ session, workers: start(session) }))
+  const jobsOf = (at: number): string[] =>
+    processes[at]!.workers.flatMap(({ running }) => [...running.keys()])
+  const crashes: string[] = []
+  for (let round = 0; round < ENDS.length; round++) {
+    await world.advance(500)
+    const [at, end] = [random.integer(2), ENDS[(seed + round) % ENDS.length]!]
+    const [id, what] = [at + 2, `seed ${seed}, round ${round}: ${end}`]
+    const restart = async (): Promise<void> => {
+      if (world.running.includes(id)) await world.kill(id)
+      await world.restart(id)
+      processes[at] = { session: await world.join(id), workers: [] }
+      await world.advance(5000)
+    }
+    if (end === 'early shutdown') {
+      await giveUpJobs(processes[at]!.session)
+      await restart()
+      const workers = (processes[at]!.workers = start(processes[at]!.session))
+      await world.until(() => processes[at]!.session.jobs.busyNames.length > 0)
+      // Its requests for locks are in flight.
+      for (const { stop } of workers) stop()
+    }
+    const { session } = processes[at]!
+    if (end === 'step and shutdown') {
+      for (const { stop } of processes[at]!.workers) stop()
+      await loseJobsByStep(world, session)
+      stepClock(session, -HOUR_MS)
+    }
+    if (end === 'crash') crashes.push(...jobsOf(at).map((job) => `${job} ${session.id}`))
+    else if (end === 'close') await session.close()
+    else {
+      await giveUpJobs(session)
+      // The last save to an archive takes time.
+      if (end !== 'early shutdown') await world.advance(random.integer(300))
+      const both = jobsOf(at).filter((job) => jobsOf(1 - at).includes(job))
+      t.deepEqual(both, [], what)
+    }
+    await restart()
+    await observer.sync()
+    const recorded = QUEUES.flatMap((path) =>
+      namesIn(observer, `${path}/begun`).flatMap((record) => {
+        const [item, owner] = record.split('@')
+        if (owner === String(processes[1 - at]!.session.id)) return []
+        const folder = observer.existsSync(`${path}/items/${item}`) ? 'items' : 'temporary'
+        return `${String(observer.getDataSync(`${path}/${folder}/${item}`).data)} ${owner}`
+      }),
+    )
+    t.deepEqual(recorded.toSorted(), crashes.toSorted(), what)
+    processes[at]!.workers = start(processes[at]!.session)
+  }
+  await world.close()
+}
+
+test('of all ends of a process, only a crash counts against its jobs', async (t) => {
+  t.timeout(60_000 + 1000 * SEEDS)
+  for (let seed = 1; seed <= SEEDS; seed++) await endProcesses(t, seed)
+})
+
+/** A follower runs two jobs whose locks have wills. */
+async function withWills(t: ExecutionContext, seed = 7) {
+  const { world, sessions } = await scene(t, { seed })
+  const zk = sessions.find(({ replica }) => replica.status().role === 'leading')!
+  const worker = sessions.find((one) => one !== zk)!
+  const queue = new Queue(zk, '/jobs')
+  for (const id of ['a', 'b']) await queue.put(id, { id })
+  await worker.sync()
+  const jobs = work(worker, '/jobs', 2)
+  await world.until(() => jobs.running.size === 2)
+  jobs.stop()
+  const locks = () =>
+    namesIn(zk, '/jobs/locks').map((name) => zk.getDataSync(`/jobs/locks/${name}`))
+  await zk.sync()
+  t.true(locks().every(({ data }) => String(data).endsWith(DELIVERY_WILL)))
+  return { world, zk, worker, id: sessions.indexOf(worker) + 1, queue, jobs, locks }
+}
+
+test('a job that a shutdown has given up runs on, and can be cancelled or completed', async (t) => {
+  const { world, zk, worker, queue, jobs, locks } = await withWills(t)
+  const before = locks()
+  await giveUpJobs(worker)
+  await zk.sync()
+  t.deepEqual(locks(), before)
+  t.like(await queue.counts(), { running: 2 })
+  t.false(await queue.cancel('a'))
+  t.true(await queue.cancel('a', { running: true }))
+  jobs.end()
+  await world.advance(100)
+  t.like(await queue.counts(), { running: 0, waiting: 0 })
+  t.deepEqual(namesIn(zk, '/jobs/begun'), [])
+})
+
+test('a job that was kept through a step of the clock is unlocked without a record', async (t) => {
+  const { world, zk, worker, jobs, locks } = await withWills(t)
+  await loseJobsByStep(world, worker)
+  t.is(locks().length, 2)
+  const rival = work(zk, '/jobs', 2, 2)
+  await world.advance(100)
+  jobs.end()
+  await world.advance(100)
+  t.is(rival.running.size, 2)
+  t.deepEqual(namesIn(zk, '/jobs/begun'), [])
+})
+
+test('a session that survives the execution of its wills removes their records', async (t) => {
+  const { world, zk, worker, locks } = await withWills(t)
+  // A leader has executed the wills, and has lost its quorum before it could end the session.
+  for (const name of namesIn(zk, '/jobs/locks')) await zk.create(`/jobs/begun/${name}@${worker.id}`)
+  await world.partition([1], [2], [3])
+  await world.advance(5000)
+  await world.heal()
+  await world.until(() => locks().length === 0 && worker.state === 'connected')
+  t.deepEqual(namesIn(zk, '/jobs/begun'), [])
+})
+
+test('a late success removes the record of a will, and a late failure marks it', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [zk, worker] = sessions
+  const queue = new Queue(zk, '/jobs')
+  for (const data of ['succeeds', 'fails']) await queue.put(data)
+  await worker.sync()
+  const ends: (() => void)[] = []
+  const job = async (data: Buffer): Promise<void> => {
+    await new Promise<void>((resolve) => ends.push(resolve))
+    if (String(data) === 'fails') throw new Error('late')
+  }
+  new Queue(worker, '/jobs')
+    .consume(job, { attempts: 5, concurrency: 2, onError() {} })
+    .catch(() => undefined)
+  await world.until(() => ends.length === 2)
+  await world.blockMainThread(2, 10_000)
+  t.is(namesIn(zk, '/jobs/begun').length, 2)
+  for (const end of ends) end()
+  await world.advance(1000)
+  const records = namesIn(zk, '/jobs/begun').map((name) => zk.existsSync(`/jobs/begun/${name}`)!)
+  t.deepEqual(records.map(hasSurvived), [true])
+})
+
+for (const end of ['close', 'shutdown']) {
+  test(`after a ${end}, a client runs the jobs together`, async (t) => {
+    t.timeout(60_000 + 1000 * SEEDS)
+    for (let seed = 1; seed <= SEEDS; seed++) {
+      const { world, worker, id } = await withWills(t, seed)
+      const client = await new ClientMachine(new Gateways(world), 'rival').connect()
+      const rival = work(client, '/jobs', 2, 2)
+      await world.advance(100)
+      if (end === 'close') await worker.close()
+      else
+        await giveUpJobs(worker)
+          .then(() => world.advance(100))
+          .then(() => world.kill(id))
+      await world.advance(10_000)
+      t.is(rival.running.size, 2, `seed ${seed}`)
+      await client.close()
+      await world.close()
+    }
+  })
+}
