@@ -4,9 +4,10 @@
  * the pool with the same number, and only one of the two stays.
  */
 import { reasonOf } from '../../core/base/kind.js'
+import type { Heartbeat } from '../messages.js'
 import { canSpare } from '../report.js'
 import type { Context } from './machine.js'
-import { union, without } from './offers.js'
+import { among, union, without } from './offers.js'
 import type { Offers } from './offers.js'
 import { inOrderOfStopping, openIn } from './pool.js'
 import type { Pool, Wait } from './pool.js'
@@ -21,6 +22,7 @@ const MISSING_MS = 10_000
 const MEMORY_PAUSE_MS = 10_000
 const HANDOVER_MS = 1000
 const MIB = 2 ** 20
+const CUT_OFF_JOBS_MAX = 1000
 const VOTERS = 'enough voters to be in sync, so that a majority remains without the old process'
 
 export class Replacements {
@@ -30,6 +32,8 @@ export class Replacements {
   #successor: SupervisedWorker | undefined
   #restarts = 0
   #memoryPausedUntil = 0
+  /** The latest queue jobs that replacements for memory have cut off. */
+  #cutOffJobs: readonly string[] = []
 
   constructor(pool: Pool, context: Context) {
     this.#pool = pool
@@ -89,7 +93,8 @@ export class Replacements {
     const mayGoOn = this.#context.settings.overlaps || this.#unhealthy(0) === undefined
     if (worker === undefined || !mayGoOn) return
     const { number, pid } = worker.status()
-    const used = Math.ceil((worker.process.report.excessiveBytes ?? 0) / MIB)
+    const old = worker.process
+    const used = Math.ceil((old.report.excessiveBytes ?? 0) / MIB)
     this.#context.notify(
       'warning',
       `worker ${number} is replaced: process ${pid} has exceeded its memory limit with ${used} MiB`,
@@ -99,6 +104,7 @@ export class Replacements {
     this.#pool.offers.remember(this.#offers)
     try {
       await this.#replace(worker, { faultOf }, `exceeding its memory limit with ${used} MiB`)
+      this.#warnOfRepeatedJobs(old.heartbeat)
     } catch (error) {
       this.#memoryPausedUntil = this.#context.machine.now() + MEMORY_PAUSE_MS
       if (this.#pool.isClosing) return
@@ -107,6 +113,18 @@ export class Replacements {
         `process ${pid} keeps running above its memory limit: ${reasonOf(error)}`,
       )
     }
+  }
+
+  /** Such a job may only share its process with a leak, so this does not count as its crash. */
+  #warnOfRepeatedJobs(last: Heartbeat | undefined): void {
+    const names = union(last?.cutOff?.jobs ?? [], last?.running?.jobs ?? [])
+    const jobs = names.filter((name) => name.startsWith('the item '))
+    for (const job of among(jobs, this.#cutOffJobs))
+      this.#context.notify(
+        'warning',
+        `the memory limit has cut off ${job} again. That job may need more memory, or may only run beside a leak. To let it finish, raise --max-memory or --drain-timeout`,
+      )
+    this.#cutOffJobs = [...this.#cutOffJobs, ...jobs].slice(-CUT_OFF_JOBS_MAX)
   }
 
   /** Returns a warning if the next overlap does not fit into the memory. */

@@ -245,6 +245,31 @@ test.serial(
   },
 )
 
+test.serial('a warning names each queue job that maxMemory cuts off repeatedly', async (t) => {
+  for (const overlap of [false, true]) {
+    const site = await new ScriptedWorkers(t, { maxMemory, overlap }).started()
+    const cutOff = (...items: string[]) => ({
+      requests: 0,
+      jobs: ['the consumer of /q', 'the lock /l', ...items.map((name) => `the item /q/${name}`)],
+    })
+    site.child().beat({ cutOff: cutOff('reloaded') })
+    await site.msOf(site.supervisor.restart())
+    for (const heartbeat of [
+      { cutOff: cutOff('reloaded', 'huge') },
+      { cutOff: cutOff('other') },
+      // It is killed while the job still runs.
+      { running: cutOff('huge', 'last') },
+    ]) {
+      const count = site.children.length
+      site.child().say(OVERSIZED).beat(heartbeat)
+      await site.msUntil(() => site.children.length > count)
+      await site.advance(2000)
+    }
+    const named = site.notices.flatMap((text) => /has cut off (.*) again/.exec(text)?.[1] ?? [])
+    t.deepEqual(named, ['the item /q/huge'])
+  }
+})
+
 test.serial('a failed replacement for maxMemory is repeated after ten seconds', async (t) => {
   const site = await new ScriptedWorkers(t, { maxMemory, overlap: true }).started()
   site.child().say(OVERSIZED)
