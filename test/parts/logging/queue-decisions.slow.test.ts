@@ -185,7 +185,8 @@ test.serial('a worker logs the crashes of its jobs and the errors that stop it',
   await t.throwsAsync(queue.consume(fail))
   for (const text of [
     "job 'a' is given up: 1 process has died while processing this item",
-    "job 'b' must run alone after 1 crashes: it waits for 0 running jobs, and no other starts",
+    "job 'b' waits for its turn to run alone, after 1 crashes",
+    "job 'b' runs alone",
     'the result of a job was not stored: NO_NODE',
     'a stopping consumer has a further error: Error',
     'jobs wait for space for their locks: QUOTA_EXCEEDED',

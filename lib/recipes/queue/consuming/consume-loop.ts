@@ -26,7 +26,9 @@ import type { Job } from './job-call.js'
 import { JobThrottle } from './job-throttle.js'
 import type { JobRate } from './job-throttle.js'
 import { multiInFolders } from '../znodes/queue-folders.js'
-import { Admission, RunningItems } from './admission.js'
+import { Admission, RunningItems, ThreadItems } from './admission.js'
+import { FinalAttempt } from './final-attempt.js'
+import type { Run, Start } from './final-attempt.js'
 import { compareEntries, priorityOf } from '../index/index-entry.js'
 import type { IndexEntry } from '../index/index-entry.js'
 import type { LateResults } from './late-results.js'
@@ -37,7 +39,7 @@ import type { QueueIndex, Waiter } from '../index/queue-index.js'
 import { completionOf } from '../dequeuing/locked-item.js'
 import type { AttemptListener, QueueItem } from '../dequeuing/queue-item.js'
 import { lockItems } from '../dequeuing/dequeue.js'
-import { fetchDeadLetterReason, isFinalAttempt, mustRunAlone, storeFailure } from './retries.js'
+import { deadLetterReason, fetchCrashes, isFinalAttempt, storeFailure } from './retries.js'
 import type { RetryRules } from './retries.js'
 import { log, logJob, logQueue } from '../queue-log.js'
 import { withoutRecord } from '../outcomes/result-writer.js'
@@ -107,6 +109,7 @@ export class ConsumeLoop {
    */
   readonly #running: RunningItems
   readonly #admission: Admission
+  readonly #thread: ThreadItems
   readonly #throttle: JobThrottle | undefined
   /** The batches and items that the end of this loop waits for. */
   readonly #tasks = new RunningItems()
@@ -148,6 +151,7 @@ export class ConsumeLoop {
     this.#running = running
     this.#index = indexOf(session, plan.queue)
     this.#admission = Admission.of(session, plan.queue)
+    this.#thread = ThreadItems.of(session)
     this.#throttle =
       plan.rate && new JobThrottle(session, plan.queue, plan.rate, this.#waitForItems)
   }
@@ -186,6 +190,7 @@ export class ConsumeLoop {
     if (keepDead) trimDeadLetters(session, queue, keepDead, ending.signal).catch(onEnd)
     if (keepCompleted) trimCompleted(session, queue, keepCompleted, ending.signal).catch(onEnd)
     const stopSchedules = this.#plan.runSchedules(index)
+    this.#admission.capacities.add(this.#hasCapacity)
     const counters = [this.#running, this.#admission]
     for (const { listeners } of counters) listeners.add(this.#waitForItems)
     await new Promise<void>((resolve) => {
@@ -206,6 +211,7 @@ export class ConsumeLoop {
     stopSchedules()
     this.#throttle?.close()
     for (const { listeners } of counters) listeners.delete(this.#waitForItems)
+    this.#admission.capacities.delete(this.#hasCapacity)
     if (!resumes || session.state !== 'expired') await this.#tasks.none()
     for (const stop of stops) stop()
     throw this.#failure === undefined ? ending.signal.reason : this.#failure.error
@@ -213,10 +219,16 @@ export class ConsumeLoop {
 
   /** The number of further items that may start. */
   get #capacity(): number {
-    if (this.#ending.signal.aborted || this.#admission.isReserved) return 0
+    return this.#admission.isReserved ? 0 : this.#unreservedCapacity
+  }
+
+  get #unreservedCapacity(): number {
+    if (this.#ending.signal.aborted) return 0
     const capacity = this.#plan.concurrency - this.#running.count
     return Math.min(capacity, this.#throttle?.capacity ?? capacity)
   }
+
+  readonly #hasCapacity = (): boolean => this.#unreservedCapacity > 0
 
   /** Asks the index to call back when an item is free, if there is capacity for one. */
   readonly #waitForItems = (): void => {
@@ -291,8 +303,8 @@ export class ConsumeLoop {
   }
 
   /**
-   * Sends the collected results, and locks the next items. The batch stops before an item that must
-   * run alone.
+   * Sends the collected results, and locks the next items. The batch stops before an item whose
+   * final attempt is due.
    */
   #send(): void {
     this.#session.scope.held.release(this.#sendWrites)
@@ -305,13 +317,13 @@ export class ConsumeLoop {
     const entries = capacity > 0 ? this.#index.firstFree(capacity + spare, leaving) : []
     const claims = entries.map((entry) => new Claim(this.#index, entry))
     const { rules } = this.#plan
-    const at = rules ? claims.findIndex((claim) => mustRunAlone(rules, claim)) : -1
-    const [finalAttempt] = at < 0 ? [] : claims.splice(at)
+    const at = rules ? claims.findIndex((claim) => isFinalAttempt(rules, claim.crashRecords)) : -1
+    const rest = at < 0 ? undefined : claims.splice(at)
     if (claims.length > 0)
       this.#start(this.#lock(claims, Math.min(capacity, claims.length), writes))
     else {
       if (writes.length > 0) void sendBatch(this.#session, writes)
-      if (finalAttempt !== undefined) this.#start(this.#runAlone(finalAttempt.reserve()))
+      if (rules && rest) this.#startFinalAttempts(rules, rest)
     }
     if (log.isEnabled) this.#logConcurrency()
     this.#waitForItems()
@@ -326,40 +338,45 @@ export class ConsumeLoop {
   }
 
   #releaseCapacity(count: number): void {
+    this.#thread.end(count)
     this.#running.end(count)
     this.#admission.end(count)
   }
 
-  /** Waits until no other item of the queue runs in this session, and then runs this one alone. */
-  async #runAlone(claim: Claim): Promise<void> {
-    const admission = this.#admission
-    const { signal } = this.#ending
-    logJob(
-      claim,
-      'must run alone after %d crashes: it waits for %d running jobs, and no other starts',
-      claim.crashRecords.length,
-      admission.count,
-    )
-    admission.isReserved = true
-    try {
-      await abortable(admission.none(), signal)
-      await this.#lock([claim], 1, [], true)
-      await admission.none()
-    } finally {
-      claim.release()
-      admission.isReserved = false
-      admission.end(0)
+  /** Starts the final attempts among the first claims. While they wait, they use no capacity. */
+  #startFinalAttempts(rules: RetryRules, claims: readonly Claim[]): void {
+    const worker = {
+      rules,
+      admission: this.#admission,
+      turns: this.#thread.turns,
+      signal: this.#ending.signal,
+      hasCapacity: this.#hasCapacity,
+      start: (claim: Claim, how: Start) => this.#lock([claim], 1, [], how),
+    }
+    for (const claim of claims) {
+      if (!isFinalAttempt(rules, claim.crashRecords)) return
+      this.#start(new FinalAttempt(worker, claim).run())
     }
   }
 
   /**
    * Locks up to `wanted` of the claimed items in one batch with `writes`, and starts their jobs.
+   *
+   * @param how Set for a final attempt. Only then does the call resolve with a run.
    */
-  async #lock(claims: Claim[], wanted: number, writes: Part[], isReserved = false): Promise<void> {
+  async #lock(
+    claims: Claim[],
+    wanted: number,
+    writes: Part[],
+    how?: Start,
+  ): Promise<Run | undefined> {
     const { concurrency, rules } = this.#plan
     const { signal } = this.#ending
-    const isAlone = isReserved || (concurrency === 1 && this.#admission.calls.count === 1)
+    const isSerial = concurrency === 1 && this.#admission.calls.count === 1
+    const isSole = how === undefined && rules?.deaths === 1 && isSerial && this.#thread.count === 0
+    const isAlone = how === 'alone' || isSole
     const wasBusy = this.#index.hasLocks
+    this.#thread.count += wanted
     this.#running.count += wanted
     this.#admission.count += wanted
     this.#batches += 1
@@ -367,7 +384,11 @@ export class ConsumeLoop {
     let items: Item[] = []
     try {
       const [tracking, evicts] = [rules && { isAlone }, this.#plan.results !== undefined]
-      items = await lockItems(claims, { wanted, writes, tracking, evicts, signal })
+      const locking = lockItems(claims, { wanted, writes, tracking, evicts, signal })
+      if (isSole) this.#thread.sole = locking
+      items = await locking
+      const ceding = items.length > 0 ? this.#thread.admit(locking) : undefined
+      if (ceding !== undefined) await ceding
       this.#full = undefined
     } catch (error) {
       if (codeOf(error) === 'QUOTA_EXCEEDED') await this.#awaitSpace(error, wasBusy)
@@ -384,7 +405,12 @@ export class ConsumeLoop {
     const kept = signal.aborted ? 0 : items.length - this.#overtaken(items)
     for (const item of items.splice(kept)) this.#start(item.requeue())
     if (kept < wanted) this.#releaseCapacity(wanted - kept)
-    for (const item of items) this.#start(this.#plan.context.run(() => this.#work(item, isAlone)))
+    for (const item of items) {
+      const working = this.#plan.context.run(() => this.#work(item, how))
+      this.#start(working)
+      if (how !== undefined) return runOf(item, working)
+    }
+    return undefined
   }
 
   /**
@@ -437,7 +463,7 @@ export class ConsumeLoop {
    * Runs one locked item. Its capacity is released once its result is in a batch, so the next lock
    * shares that round trip.
    */
-  async #work(item: Item, isAlone: boolean): Promise<void> {
+  async #work(item: Item, how: Start | undefined): Promise<void> {
     item.runIn(this.#plan)
     let storing: Promise<unknown> | undefined
     try {
@@ -445,7 +471,7 @@ export class ConsumeLoop {
       const success = late.popSuccess(item.place)
       const isDone = success !== undefined
       if (!isDone && rules && isFinalAttempt(rules, item.place.claim.crashRecords))
-        await this.#handleFinalAttempt(item, rules, isAlone)
+        await this.#handleFinalAttempt(item, rules, how)
       if (!isDone && this.#throttle && item.held) await this.#awaitPermit(item, this.#throttle)
       if (!isDone && item.held && this.#ending.signal.aborted)
         await item.requeue().catch(this.#unlessHarmless)
@@ -474,10 +500,10 @@ export class ConsumeLoop {
 
   /**
    * Dead-letters an item that has crashed too many processes. Otherwise unlocks the item unless it
-   * is running alone.
+   * has had its turn.
    */
-  async #handleFinalAttempt(item: Item, rules: RetryRules, isAlone: boolean): Promise<void> {
-    const reason = await fetchDeadLetterReason(rules, item.place.claim)
+  async #handleFinalAttempt(item: Item, rules: RetryRules, how: Start | undefined): Promise<void> {
+    const reason = deadLetterReason(rules, await fetchCrashes(item.place.claim))
     if (reason !== undefined && item.held) {
       logJob(item.place.claim, 'is given up: %s', reason)
       const report = (isDead: boolean): void => {
@@ -486,7 +512,7 @@ export class ConsumeLoop {
         if (isDead) this.#plan.listener?.onFailed(item, error, true)
       }
       await item.storeDeadLetter(reason).then(report, this.#unlessHarmless)
-    } else if (!isAlone) await item.requeue().catch(this.#unlessHarmless)
+    } else if (how === undefined || how === 'bury') await item.requeue().catch(this.#unlessHarmless)
   }
 
   #complete(item: Item, complete: Complete): Promise<unknown> {
@@ -581,4 +607,12 @@ export class ConsumeLoop {
       ignoring('wait for the late result of a job', this.#ending.signal),
     )
   }
+}
+
+function runOf({ place }: Item, working: Promise<void>): Run {
+  const work = new RunningItems()
+  const end = (): void => work.end(1)
+  work.count = 1
+  working.then(end, end)
+  return { place, work }
 }

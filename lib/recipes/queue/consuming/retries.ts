@@ -3,24 +3,26 @@
  * make an item a dead letter.
  *
  * A crash leaves a delivery record behind for every item that was running, including the healthy
- * ones. So an item with many such records gets its final attempt while no other item of the queue
- * runs in its session. It becomes a dead letter only if it has had a crash while running alone.
+ * ones. So an item with many such records gets a final attempt that runs alone (final-attempt.ts).
+ * It becomes a dead letter only if its latest crash was in such an attempt.
  * znodes/queue-format.ts describes the znodes.
  */
 import { codeOf } from '../../../core/base/kind.js'
 import { badArguments, checkDuration, describe } from '../../../app/api/arguments.js'
 import { checkSameZnode, op } from '../../../app/api/op.js'
 import type { Op } from '../../../app/api/op.js'
-import { INTERRUPTED, SESSION_ENDED, ignore, ignoring } from '../../../app/api/ignored-errors.js'
+import { INTERRUPTED, ignore, ignoring } from '../../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { isStateAbove } from '../../common/budgets.js'
 import type { Results, Write } from '../../common/batches.js'
-import { fetchZnode, textOf } from '../../common/reads.js'
+import { fetchZnode } from '../../common/reads.js'
+import type { Znode } from '../../common/reads.js'
 import { lastingReserveOps } from '../../common/reserve.js'
 import type { Claim } from '../index/claim.js'
 import { QueueIndex } from '../index/queue-index.js'
 import {
   ALONE,
+  CEDED,
   RESERVED_FAILURES,
   RETRIES,
   RETRY_DELAY_MS_MAX,
@@ -80,9 +82,11 @@ export interface RetryOptions<Delay = number> {
   readonly retryDelay?: Delay | undefined
   /**
    * The number of crashes or session expiries during an item's attempts after which it becomes a
-   * dead letter: a positive integer, or `Infinity`. This stops a poison message. The item gets its
-   * final attempt while no other item of the queue runs in that session, so healthy items are not
-   * dead-lettered along with it. Requires `attempts`.
+   * dead letter: a positive integer, or `Infinity`. This stops a poison message. The last of these
+   * crashes must happen while the item runs alone: no other item's final attempt runs in any
+   * process, and no other item of the queue runs in that session. So healthy items are not
+   * dead-lettered along with it. An item that keeps others waiting for long stops running alone,
+   * and can then cause a few more crashes. Requires `attempts`.
    *
    * @default 5
    */
@@ -271,42 +275,58 @@ function errorRecordWrite({ claim, failures }: LockedItem, error: unknown): Op |
 
 /** True if the item has so many crashes that its next attempt may be the final one. */
 export function isFinalAttempt(rules: RetryRules, crashRecords: readonly string[]): boolean {
-  return crashRecords.length >= Math.max(rules.deaths - 1, 1)
+  return excessCrashes(rules, crashRecords) >= 0
 }
 
-/**
- * True for an item's final attempt, unless a replica can tell that the item will be dead-lettered
- * without running.
- */
-export function mustRunAlone(rules: RetryRules, { session, crashRecords }: Claim): boolean {
-  if (!isFinalAttempt(rules, crashRecords)) return false
-  try {
-    const wasAlone = (delivery: string): boolean => textOf(session, delivery)?.data === ALONE
-    return crashRecords.length < rules.deaths || !crashRecords.some(wasAlone)
-  } catch (error) {
-    // A client has cached only the names of the delivery records, not their data.
-    ignore(error, 'read a delivery record', 'UNIMPLEMENTED', 'CONNECTION_LOSS', SESSION_ENDED)
-    return true
-  }
+/** Returns the number of crashes since the item's first final attempt was due. */
+export function excessCrashes(rules: RetryRules, crashRecords: readonly string[]): number {
+  return crashRecords.length - Math.max(rules.deaths - 1, 1)
+}
+
+/** The delivery records of an item's crashes; `undefined` for one that could not be read. */
+type Crashes = readonly (Znode | undefined)[]
+
+export function fetchCrashes({
+  session,
+  crashRecords,
+}: Pick<Claim, 'session' | 'crashRecords'>): Promise<Crashes> {
+  const reads = crashRecords.map((delivery) =>
+    fetchZnode(session, delivery).catch(ignoring('read a delivery record', INTERRUPTED)),
+  )
+  return Promise.all(reads)
+}
+
+export function cededCount(crashes: Crashes): number {
+  return crashes.filter((crash) => String(crash?.data) === CEDED).length
 }
 
 /**
  * Returns the reason for which its crashes make the item a dead letter; `undefined` if they do not.
  */
-export async function fetchDeadLetterReason(
-  rules: RetryRules,
-  { session, crashRecords }: Claim,
-): Promise<string | undefined> {
-  if (crashRecords.length < rules.deaths) return undefined
-  const reads = crashRecords.map((delivery) =>
-    fetchZnode(session, delivery).catch(ignoring('read a delivery record', INTERRUPTED)),
-  )
-  const deliveries = await Promise.all(reads)
-  if (!deliveries.some((delivery) => String(delivery?.data) === ALONE)) return undefined
-  return crashReason(
-    deliveries.length,
-    deliveries.filter((delivery) => hasSurvived(delivery?.stat)).length,
-  )
+export function deadLetterReason(rules: RetryRules, crashes: Crashes): string | undefined {
+  if (crashes.length < rules.deaths) return undefined
+  const latest = Math.max(...crashes.map((crash) => crash?.stat.czxid ?? Infinity))
+  if (!crashes.some((crash) => crash?.stat.czxid === latest && String(crash.data) === ALONE))
+    return undefined
+  return crashReason(crashes.length, crashes.filter((crash) => hasSurvived(crash?.stat)).length)
+}
+
+/**
+ * Notes that the attempt no longer runs alone. The record is created anew, because a higher version
+ * would mean that its process has survived. Never rejects.
+ */
+export async function cede({ claim, lock, lockZxid, delivery }: LockedItem): Promise<void> {
+  logJob(claim, 'no longer runs alone, because other jobs wait')
+  const write = (...ops: Op[]): Promise<unknown> =>
+    claim.session.patient.multi([checkSameZnode(lock, lockZxid), ...ops])
+  try {
+    await write(op.delete(delivery!), op.create(delivery!, CEDED)).catch((error: unknown) => {
+      if (codeOf(error) !== 'QUOTA_EXCEEDED') throw error
+      return write(op.setData(delivery!, ''))
+    })
+  } catch (error) {
+    ignore(error, 'change a delivery record', 'NO_NODE', 'BAD_VERSION', INTERRUPTED)
+  }
 }
 
 function crashReason(deliveries: number, survivors: number): string {

@@ -112,10 +112,20 @@ const KEEP_ALIVE_OR_REGISTRATION_PATH =
   /\/(?:temporary\/anchor|retries\/delay-[\d.]+)(?:--?\d+){2,}$/
 
 /**
- * The data of a delivery record if its session ran no other item of the queue at the same time, so
- * a crash is due to this item.
+ * The data of a delivery record while its attempt runs alone, so that a crash is due to this item
+ * (../consuming/final-attempt.ts). Up to 0.8.0, it meant only that the session ran no other item of
+ * the queue.
  */
 export const ALONE = 'alone'
+/** Replaces `ALONE` before other jobs start. It is no longer, so that it needs no space. */
+export const CEDED = 'ceded'
+/**
+ * The wait queue in which the final attempts of all queues take turns, and the labels of its
+ * ephemerals (../consuming/turns.ts). It is a path of the whole tree, and names no queue.
+ */
+export const FINAL_ATTEMPTS = '/zookeeper/final-attempts'
+export const TURN_LABEL = 'turn-'
+export const RUNNING_LABEL = 'running-'
 /** The data of a lock whose delivery record the leader creates. */
 export const DELIVERY_WILL: string = willFor(DELIVERIES)
 export const RETRY_DELAY_MS_MAX = 3_600_000

@@ -1,4 +1,5 @@
 /** The properties of all recipes by name. */
+import { queueBlameProperty } from '../queue-model/blame-property.js'
 import { queueProperty } from '../queue-model/property.js'
 import { queueSchedulesProperty } from '../queue-model/schedule-property.js'
 import { storeModelProperty } from '../store-model/property.js'
@@ -29,6 +30,7 @@ export const PROPERTIES: readonly Property[] = [
   functionsProperty,
   nextSession,
   queueProperty,
+  queueBlameProperty,
   queueIdsProperty,
   evictionProperty,
   fullRetriesProperty,

@@ -117,6 +117,11 @@ export class Clients {
     await Promise.all(faults)
   }
 
+  /** Kills the process, and starts its successor. */
+  kill(id: number): void {
+    this.#begin('kill', id, this.#processes.get(id) as ClientProcess, 0)
+  }
+
   #start(id: number): void {
     this.#lives += 1
     const machine = new ClientMachine(this.#gateways, `${id}.${this.#lives}`)

@@ -142,9 +142,9 @@ export class Faults {
     this.counts[kind] = (this.counts[kind] ?? 0) + 1
     switch (kind) {
       case 'kill':
-        return this.#kill(id, ms, victims)
+        return this.kill(id, ms, victims)
       case 'killLeader':
-        return world.leader === undefined ? undefined : this.#kill(world.leader, ms, victims)
+        return world.leader === undefined ? undefined : this.kill(world.leader, ms, victims)
       case 'pause':
         if (!this.isAwake(id)) return
         this.#asleep.set(id, Infinity)
@@ -226,12 +226,13 @@ export class Faults {
     this.#isCut = false
   }
 
-  async #kill(id: number, ms: number, victims: Victims): Promise<void> {
+  /** Kills the process, and starts it again after that time, or at once if the faults are over. */
+  async kill(id: number, ms: number, victims: Pick<Victims, 'restarted'>): Promise<void> {
     await this.#world.kill(id)
     this.#restartLater(id, ms, victims)
   }
 
-  #restartLater(id: number, ms: number, victims: Victims): void {
+  #restartLater(id: number, ms: number, victims: Pick<Victims, 'restarted'>): void {
     this.#asleep.delete(id)
     this.#later(ms, () => {
       if (this.#world.running.includes(id)) return

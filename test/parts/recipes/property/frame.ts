@@ -101,6 +101,8 @@ export interface Trial {
   readonly hasClients: boolean
   /** Missing in a run with real servers. */
   readonly ensemble?: Ensemble
+  /** Lists the running processes, and kills one, which is soon started again. Missing there too. */
+  readonly processes?: { ids(): number[]; kill(id: number): void }
   /**
    * True if the code of that process can react to an event now. A process that is paused or
    * blocked, or has just continued, cannot. Only `held` can be read there.
@@ -319,6 +321,14 @@ class Run implements Trial {
 
   readonly now = (): number => this.#world.now
 
+  readonly processes = {
+    ids: (): number[] => [...this.#world.running, ...this.#clients.ids],
+    kill: (id: number): void => {
+      if (id >= FIRST_CLIENT) this.#clients.kill(id)
+      else void this.faults.kill(id, TICK_MS, { restarted: () => this.#live(id) })
+    },
+  }
+
   explain(): string | undefined {
     return this.#subject.explain?.()
   }
@@ -472,9 +482,14 @@ class Run implements Trial {
         : []
     }
     const end = this.#world.now + this.#options.calmMs
-    await this.#world.until(() => {
-      return this.#check() || this.#world.now >= end || late().length === 0
-    })
+    await this.#world.until(
+      () => {
+        if (this.#check() || this.#world.now >= end) return true
+        // A subject may have killed all processes.
+        return late().length === 0 && this.#sessions.length > 0
+      },
+      { timeout: 2 * this.#options.calmMs },
+    )
     const [first] = late()
     if (first === undefined) return
     const { process, session } = first

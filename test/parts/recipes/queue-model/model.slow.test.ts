@@ -3,6 +3,7 @@
 import test from 'ava'
 import { IS_THOROUGH } from '../../../thorough.js'
 import { runProperty } from '../property/frame.js'
+import { queueBlameProperty } from './blame-property.js'
 import { queueProperty } from './property.js'
 
 /**
@@ -22,4 +23,12 @@ for (const seed of SEEDS) {
       t.true(achieved > 0)
     },
   )
+}
+
+for (const seed of IS_THOROUGH ? SEEDS : [1, 2, 3, 4]) {
+  test.serial(`crashes make dead letters by the rules of blame, with seed ${seed}`, async (t) => {
+    const { violation, counts } = await runProperty(queueBlameProperty, seed)
+    t.is(violation, undefined)
+    t.true(counts['dead letters']! > 0)
+  })
 }

@@ -3,11 +3,7 @@ import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import type { Coordinator } from '../../../../lib/index.js'
 import { LateResults } from '../../../../lib/recipes/queue/consuming/late-results.js'
-import {
-  mustRunAlone,
-  retryRules,
-  storeFailure,
-} from '../../../../lib/recipes/queue/consuming/retries.js'
+import { retryRules, storeFailure } from '../../../../lib/recipes/queue/consuming/retries.js'
 import { deleteItem, lockItem, lockItems } from '../../../../lib/recipes/queue/dequeuing/dequeue.js'
 import type { LockedItem } from '../../../../lib/recipes/queue/dequeuing/locked-item.js'
 import type { QueueItem } from '../../../../lib/recipes/queue/dequeuing/queue-item.js'
@@ -183,20 +179,6 @@ test('a failure is counted although its write is too large, or its override refu
     await outcomeOf(storeFailure(item, 'bad', plan, (ops) => zk.session.multi(ops)))
     const sent = (await close(zk)).map((text) => (text.includes('-reserve') ? 'in reserve' : text))
     t.deepEqual(sent, [`${held}, create retries/#1 {"error":"bad","attempts":1}`, ...expected])
-  }
-})
-
-test('an item runs alone from its last but one crash, unless it is sure to be given up', async (t) => {
-  for (const [deaths, records, expected] of [
-    [1, [], false],
-    [3, [''], false],
-    [3, ['', 'alone'], true],
-    [2, ['', ''], true],
-    [2, ['', 'alone'], false],
-  ] as const) {
-    const [zk, claim] = await claimed(t)
-    for (const [id, data] of records.entries()) zk.add(`begun/#1@${id}`, {}, data)
-    t.is(mustRunAlone({ attempts: 1, delayMs: 0, deaths }, claim), expected)
   }
 })
 

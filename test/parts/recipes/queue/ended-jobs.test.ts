@@ -3,8 +3,9 @@ import test from 'ava'
 import { op } from '../../../../lib/index.js'
 import { Queue } from '../../../../lib/recipes/index.js'
 import {
-  fetchDeadLetterReason,
-  mustRunAlone,
+  deadLetterReason,
+  fetchCrashes,
+  isFinalAttempt,
 } from '../../../../lib/recipes/queue/consuming/retries.js'
 import { writingStep } from '../../../../lib/recipes/queue/management/bulk-changes.js'
 import { evictCompleted } from '../../../../lib/recipes/queue/outcomes/retention.js'
@@ -213,7 +214,7 @@ test('a bulk call says when it may have changed some items', async (t) => {
   await t.throwsAsync(step('SESSION_EXPIRED', false), { code: 'SESSION_EXPIRED' })
 })
 
-test('crashes make a dead letter only after one alone, and its error counts the survivors', async (t) => {
+test('crashes make a dead letter only if the latest was alone, and its error counts the survivors', async (t) => {
   const { zk } = await oneVoter(t)
   await zk.multi([
     op.create('/shared'),
@@ -221,25 +222,29 @@ test('crashes make a dead letter only after one alone, and its error counts the 
     op.create('/lived'),
     op.setData('/lived', 'alone'),
   ])
+  await zk.create('/later', 'ceded')
   const died = 'died while processing this item'
   const lived =
     "expired while processing this item. In 1 of these cases the process is known to have lived on: it was blocked or cut off for longer than 'sessionTimeout'"
-  const rows: [deaths: number, records: string[], isAlone: boolean, reason?: string][] = [
+  const rows: [deaths: number, records: string[], isFinal: boolean, reason?: string][] = [
     [1, [], false],
     [3, ['/alone'], false],
     [2, ['/alone'], true],
     [2, ['/shared', '/gone'], true],
-    [1, ['/alone'], false, `1 process has ${died}`],
-    [2, ['/gone', '/alone'], false, `2 processes have ${died}`],
-    [1, ['/lived'], false, `1 session has ${lived}`],
-    [2, ['/lived', '/shared'], false, `2 sessions have ${lived}`],
+    [2, ['/alone', '/later'], true],
+    [2, ['/gone', '/alone'], true],
+    [1, ['/alone'], true, `1 process has ${died}`],
+    [2, ['/shared', '/alone'], true, `2 processes have ${died}`],
+    [1, ['/lived'], true, `1 session has ${lived}`],
+    [2, ['/lived', '/shared'], true, `2 sessions have ${lived}`],
   ]
-  for (const [deaths, crashRecords, isAlone, reason] of rows) {
-    const args = [
-      { attempts: 1, delayMs: 0, deaths },
-      { session: zk, crashRecords } as never,
-    ] as const
-    t.deepEqual([mustRunAlone(...args), await fetchDeadLetterReason(...args)], [isAlone, reason])
+  for (const [deaths, crashRecords, isFinal, reason] of rows) {
+    const rules = { attempts: 1, delayMs: 0, deaths }
+    const crashes = await fetchCrashes({ session: zk, crashRecords })
+    t.deepEqual(
+      [isFinalAttempt(rules, crashRecords), deadLetterReason(rules, crashes)],
+      [isFinal, reason],
+    )
   }
 })
 

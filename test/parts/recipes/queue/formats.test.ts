@@ -222,6 +222,7 @@ test("a queue's znodes have the names and data that other releases expect", asyn
   await queue.put('', { id: 'a' })
   work(queue, (data, { id }) => (id === 'a' ? new Promise(() => undefined) : fail(data)), {
     attempts: 2,
+    deaths: 1,
     retryDelay: 5000.1234,
     rate: { limit: 9, interval: 900 },
   })

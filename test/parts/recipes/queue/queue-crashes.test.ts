@@ -87,7 +87,7 @@ test('`close` does not count as a crash while the lock request is in flight', as
   const [one, two] = sessions
   const queue = new Queue(one, '/jobs')
   await queue.put('a')
-  void queue.consume(never, { attempts: 1 })
+  void queue.consume(never, { attempts: 1, deaths: 1 })
   await world.advance(0.01)
   await one.close()
   await two.sync()

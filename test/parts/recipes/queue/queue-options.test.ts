@@ -146,7 +146,7 @@ test('a queue with a path near the limit gives its item or a coded error', async
   await queueOf(4068).put('fits')
   t.is(String(await queueOf(4068).take()), 'fits')
   const consume = (bytes: number): Promise<unknown> =>
-    queueOf(bytes).consume(() => undefined, { attempts: 2 })
+    queueOf(bytes).consume(() => undefined, { attempts: 2, deaths: 1 })
   await queueOf(4069).put('has no room for its mark')
   for (const bytes of [4069, 4090]) await t.throwsAsync(consume(bytes), { code: 'BAD_ARGUMENTS' })
 })

@@ -90,10 +90,10 @@ test("a key's next job is locked in the request that completes the previous one"
   t.deepEqual(offers, [1, 1, 1, 0])
 })
 
-test('a job is recorded as alone in a final attempt, or in the only serial worker', async (t) => {
+test('a job is recorded as alone only in a final attempt', async (t) => {
   const { world, zk } = await oneVoter(t)
   for (const [workers, concurrency, expected] of [
-    [1, 1, '0alone 1alone 2alone'],
+    [1, 1, '0 1alone 2'],
     [1, 3, '0 1alone 2'],
     [2, 1, '0 1alone 2'],
   ] as const) {

@@ -43,9 +43,11 @@ const { values } = parseArgs({
 const [faultMs, seed] = [1000 * Number(values.seconds), Number(values.seed)]
 if (!(faultMs > 0) || !Number.isSafeInteger(seed))
   throw new Error('expected a positive number for --seconds, and an integer for --seed')
-// The store's model needs the txns of a simulated ensemble. Apache's quotas have no reserve.
+// The store's model needs the txns of a simulated ensemble, and that of blame its processes.
+// Apache's quotas have no reserve.
 const available = [...PROPERTIES, ...QUEUE_VARIANTS].filter(
-  ({ clients, name }) => clients === true && !['store-model', 'queue-full-quota'].includes(name),
+  ({ clients, name }) =>
+    clients === true && !['store-model', 'queue-blame', 'queue-full-quota'].includes(name),
 )
 const wanted = (values.recipe?.split(',') ?? available.map(({ name }) => name)).map((name) => {
   const property = available.find((each) => each.name === name)

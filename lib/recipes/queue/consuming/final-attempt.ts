@@ -1,0 +1,179 @@
+/**
+ * Runs the *final attempt* of an item that may be crashing processes. It runs *alone* if it can:
+ * no other final attempt runs in any process (turns.ts), and no other item of its queue runs in its
+ * session (admission.ts). Only a crash of such an attempt makes a dead letter (retries.ts).
+ *
+ * Jobs can run for hours, and can wait for each other. So no job waits long for the sake of a final
+ * attempt: the attempt then starts beside others, or *cedes* its right to run alone. The time
+ * limits grow with each such attempt that crashes, so that a slow poison job is caught too.
+ */
+import { SESSION_ENDED, ignore } from '../../../app/api/ignored-errors.js'
+import type { Coordinator } from '../../../app/session/coordinator.js'
+import { abortable } from '../../common/requests.js'
+import { waitFor } from '../../common/wait-for.js'
+import type { LockedItem } from '../dequeuing/locked-item.js'
+import type { Claim } from '../index/claim.js'
+import { logJob } from '../queue-log.js'
+import type { Admission, RunningItems } from './admission.js'
+import { cede, cededCount, deadLetterReason, excessCrashes, fetchCrashes } from './retries.js'
+import type { RetryRules } from './retries.js'
+import { POLL_MS } from './turns.js'
+import type { Turn, Turns } from './turns.js'
+
+/** How long an attempt that runs alone keeps other jobs of its queue waiting. */
+const HOLD_MS = 2000
+/**
+ * How long an attempt waits for running jobs, and how long it keeps other final attempts waiting.
+ */
+const PATIENCE_MS = 10_000
+/** The factor for `HOLD_MS` after each ceded attempt, and for `PATIENCE_MS` after each crash. */
+const GROWTH = 4
+/** After each ceded attempt, an item asks this much later for the turn, so that others go first. */
+const DEFERENCE_MS = 1000
+
+/** The run of a locked item. */
+export interface Run {
+  readonly place: LockedItem
+  /** Its count is 1 until the result is stored. */
+  readonly work: RunningItems
+}
+
+/** What a final attempt needs of its `consume` call. */
+export interface Worker {
+  readonly rules: RetryRules
+  readonly admission: Admission
+  readonly turns: Turns
+  /** Aborted when no further item may start. */
+  readonly signal: AbortSignal
+  readonly hasCapacity: () => boolean
+  /**
+   * Locks the item and starts it. With `bury`, its job is not called. Resolves with `undefined` if
+   * the item was not started.
+   */
+  readonly start: (claim: Claim, how: Start) => Promise<Run | undefined>
+}
+
+export type Start = 'alone' | 'shared' | 'bury'
+
+export class FinalAttempt {
+  readonly #worker: Worker
+  readonly #claim: Claim
+  readonly #session: Coordinator
+  readonly #patienceMs: number
+
+  constructor(worker: Worker, claim: Claim) {
+    this.#worker = worker
+    this.#claim = claim
+    this.#session = claim.session
+    this.#patienceMs = PATIENCE_MS * GROWTH ** excessCrashes(worker.rules, claim.crashRecords)
+  }
+
+  /** Resolves when the attempt has ended, or will not be made for now. */
+  async run(): Promise<void> {
+    const { rules, signal, start } = this.#worker
+    const claim = this.#claim.reserve()
+    let turn: Turn | undefined
+    this.#reserve(true)
+    try {
+      const crashes = await abortable(fetchCrashes(claim), signal)
+      if (deadLetterReason(rules, crashes) !== undefined)
+        return await this.#awaitEnd(await start(claim, 'bury'))
+      const ceded = cededCount(crashes)
+      logJob(claim, 'waits for its turn to run alone, after %d crashes', crashes.length)
+      turn = await abortable(this.#takeTurn(ceded), signal, (late) => late?.end())
+      if (turn !== undefined) await this.#useTurn(turn, HOLD_MS * GROWTH ** ceded)
+    } catch (error) {
+      if (this.#session.endReason === undefined) throw error
+      ignore(error, 'make a final attempt', SESSION_ENDED, signal)
+    } finally {
+      turn?.end()
+      claim.release()
+      this.#reserve(false)
+    }
+  }
+
+  #takeTurn(ceded: number): Promise<Turn | undefined> {
+    const { turns, hasCapacity } = this.#worker
+    const now = this.#session.clock.mono()
+    return turns.take({
+      session: this.#session,
+      readyAt: now + ceded * DEFERENCE_MS,
+      patientUntil: now + this.#patienceMs,
+      isWanted: () => this.#isWanted,
+      hasCapacity,
+      onNext: (isNext) => this.#reserve(isNext && this.#isWanted),
+    })
+  }
+
+  /** False if the worker stops, or the item is paused, gone or taken by another process. */
+  get #isWanted(): boolean {
+    const { index, entry, mayRun } = this.#claim
+    return !this.#worker.signal.aborted && mayRun && index.isOpen(entry)
+  }
+
+  #reserve(isReserved: boolean): void {
+    this.#worker.admission.reserve(this, isReserved)
+  }
+
+  async #useTurn(turn: Turn, holdMs: number): Promise<void> {
+    const { admission, hasCapacity, start } = this.#worker
+    const claim = this.#claim
+    const isReady = (): boolean => hasCapacity() && (!turn.isExclusive || admission.count === 0)
+    this.#reserve(true)
+    const waitMs = turn.isExclusive ? this.#patienceMs : PATIENCE_MS
+    const end = this.#session.clock.mono() + waitMs
+    while (!isReady() && this.#isWanted && this.#session.clock.mono() < end)
+      await this.#awaitChange(admission, POLL_MS)
+    if (!this.#isWanted || !hasCapacity()) return
+    if (turn.isExclusive && admission.count === 0) {
+      logJob(claim, 'runs alone')
+      const run = await start(claim, 'alone')
+      if (run !== undefined) await this.#keepAlone(run, turn, holdMs)
+      return this.#awaitEnd(run)
+    }
+    logJob(claim, 'does not run alone, because other jobs take too long')
+    await turn.pass()
+    if (!this.#isWanted || !hasCapacity()) return
+    const starting = start(claim, 'shared')
+    this.#reserve(false)
+    await this.#awaitEnd(await starting)
+  }
+
+  /** Lets others run once they have waited long enough. Resolves when the turn is over. */
+  async #keepAlone({ place, work }: Run, turn: Turn, holdMs: number): Promise<void> {
+    const { clock } = this.#session
+    const { index } = this.#claim
+    const startedAt = clock.mono()
+    for (let isAlone = true; work.count > 0; await this.#awaitChange(work, POLL_MS)) {
+      const ranMs = clock.mono() - startedAt
+      const hasJobs = index.free.size > 0 && !index.isPaused
+      const holdsJobs = ranMs >= holdMs && hasJobs && this.#worker.admission.hasCapacity
+      const holdsTurn = ranMs >= this.#patienceMs && (await turn.isAwaited())
+      if (isAlone && (holdsJobs || holdsTurn)) {
+        await cede(place)
+        isAlone = false
+        this.#reserve(false)
+      }
+      if (holdsTurn) return turn.pass()
+    }
+  }
+
+  async #awaitEnd(run: Run | undefined): Promise<void> {
+    if (run?.work.count === 1) await this.#awaitChange(run.work)
+  }
+
+  /**
+   * Resolves when the count has changed, or after that time.
+   *
+   * @throws The error that ends the session.
+   */
+  #awaitChange(items: RunningItems, timeoutMs?: number): Promise<unknown> {
+    const { count, listeners } = items
+    const onEnd = (wake: () => void): (() => void) => {
+      listeners.add(wake)
+      return () => void listeners.delete(wake)
+    }
+    const hasChanged = (): true | undefined => items.count !== count || undefined
+    return waitFor(this.#session, hasChanged, { wakers: [onEnd], timeoutMs })
+  }
+}

@@ -1,0 +1,176 @@
+/**
+ * Lets the final attempts of all queues and processes take turns (final-attempt.ts).
+ *
+ * The turn is a lock with a wait queue of ephemerals. Each thread has at most one of them, for the
+ * next of its applicants. An attempt that goes on without the turn has a `running-` znode instead.
+ * Only the holder of the turn creates such a znode, so a holder that sees none is the only final
+ * attempt that runs.
+ *
+ * If the server refuses these znodes, the final attempts of one thread still take turns. The wait
+ * queue is polled, because it is rarely used, and most conditions of a wait have no event.
+ */
+import { withoutContext } from '../../../app/api/caller-context.js'
+import { INTERRUPTED, ignore, ignoring, isOneOf } from '../../../app/api/ignored-errors.js'
+import type { Coordinator } from '../../../app/session/coordinator.js'
+import { deleteOwn, enter } from '../../common/contender-znodes.js'
+import { contendersAmong } from '../../common/contenders.js'
+import type { Contender } from '../../common/contenders.js'
+import { fetchChildren } from '../../common/reads.js'
+import { FINAL_ATTEMPTS, RUNNING_LABEL, TURN_LABEL } from '../znodes/queue-format.js'
+
+export const POLL_MS = 100
+
+/** A final attempt that waits for its turn. The times are monotonic. */
+export interface Applicant {
+  readonly session: Coordinator
+  /** It gets no turn before this time. */
+  readonly readyAt: number
+  /** Until this time, it also waits for the final attempts that run without the turn. */
+  readonly patientUntil: number
+  /** False if it no longer needs a turn. */
+  isWanted(): boolean
+  /** True if its worker could start it now. */
+  hasCapacity(): boolean
+  /** Called with true when its turn may be a round trip away, and with false when it must wait. */
+  onNext(isNext: boolean): void
+}
+
+export interface Turn {
+  /** True if no other final attempt runs. */
+  readonly isExclusive: boolean
+  /** True if another final attempt waits for the turn. */
+  isAwaited(): Promise<boolean>
+  /** Passes the turn on, while the attempt counts as running. Call it at most once. */
+  pass(): Promise<void>
+  /** Call it once, when the attempt has ended. */
+  end(): void
+}
+
+/** The turns of one thread. */
+export class Turns {
+  /** The applicants in the order of their arrival, each with the function that answers it. */
+  readonly #waiting = new Map<Applicant, (turn: Turn | undefined) => void>()
+  /** The number of this thread's attempts that have passed the turn on, and still run. */
+  #running = 0
+  #isHeld = false
+  #isServing = false
+
+  /** Resolves with `undefined` if the applicant no longer wants the turn. */
+  take(applicant: Applicant): Promise<Turn | undefined> {
+    return new Promise((resolve) => {
+      applicant.onNext(!this.#isHeld && this.#waiting.size === 0)
+      this.#waiting.set(applicant, resolve)
+      if (!this.#isServing) void withoutContext(() => this.#serve())
+    })
+  }
+
+  async #serve(): Promise<void> {
+    this.#isServing = true
+    for (let first; (first = this.#firstWanted());) {
+      const isClear = this.#isClear(await fetchContenders(first.session))
+      const next = [...this.#waiting.keys()].find((applicant) => mayStart(applicant, isClear))
+      await (next === undefined ? this.#pause(first.session) : this.#offer(next))
+    }
+    this.#isServing = false
+  }
+
+  /** Dismisses the applicants that no longer want a turn, and returns the first of the others. */
+  #firstWanted(): Applicant | undefined {
+    for (const [applicant, answer] of this.#waiting) {
+      if (applicant.isWanted()) continue
+      this.#waiting.delete(applicant)
+      answer(undefined)
+    }
+    return this.#waiting.keys().next().value
+  }
+
+  #isClear(contenders: readonly Contender[] | undefined): boolean {
+    return this.#running === 0 && contenders?.every(isForTurn) === true
+  }
+
+  #pause({ clock }: Coordinator): Promise<void> {
+    for (const applicant of this.#waiting.keys()) applicant.onNext(false)
+    return new Promise((resolve) => void clock.setTimer(POLL_MS, resolve))
+  }
+
+  /** Gets the turn for the applicant, and resolves when this thread no longer has it. */
+  async #offer(applicant: Applicant): Promise<void> {
+    const { session } = applicant
+    const own = await createContender(session, TURN_LABEL)
+    while (applicant.isWanted()) {
+      const contenders = await fetchContenders(session)
+      const isBehind = (other: Contender): boolean =>
+        own !== undefined && isForTurn(other) && other.sequence < own.sequence
+      if (contenders === undefined || contenders.some(isBehind)) await this.#pause(session)
+      else if (mayStart(applicant, this.#isClear(contenders)))
+        return this.#grant(applicant, own, this.#isClear(contenders))
+      else break
+    }
+    deleteContender(session, own)
+  }
+
+  #grant(applicant: Applicant, own: Contender | undefined, isExclusive: boolean): Promise<void> {
+    const { session } = applicant
+    const answer = this.#waiting.get(applicant)!
+    this.#waiting.delete(applicant)
+    for (const other of this.#waiting.keys()) other.onNext(false)
+    this.#isHeld = true
+    return new Promise((resolve) => {
+      let end = (): void => {
+        deleteContender(session, own)
+        this.#isHeld = false
+        this.#firstWanted()?.onNext(true)
+        resolve()
+      }
+      const isAwaited = async (): Promise<boolean> => {
+        if ([...this.#waiting.keys()].some((one) => one.isWanted() && one.hasCapacity()))
+          return true
+        const contenders = (await fetchContenders(session)) ?? []
+        return contenders.some((other) => isForTurn(other) && other.name !== own?.name)
+      }
+      const pass = async (): Promise<void> => {
+        const running = await createContender(session, RUNNING_LABEL)
+        this.#running += 1
+        end()
+        end = (): void => {
+          deleteContender(session, running)
+          this.#running -= 1
+        }
+      }
+      answer({ isExclusive, isAwaited, pass, end: () => end() })
+    })
+  }
+}
+
+function mayStart({ session, readyAt, patientUntil }: Applicant, isClear: boolean): boolean {
+  const now = session.clock.mono()
+  return now >= readyAt && (isClear || now >= patientUntil)
+}
+
+function isForTurn({ label }: Contender): boolean {
+  return label.endsWith(TURN_LABEL)
+}
+
+/** Resolves with `undefined` if the server refuses the znode. */
+function createContender(session: Coordinator, label: string): Promise<Contender | undefined> {
+  const creating = async (): Promise<Contender> =>
+    enter({ session: session.whole, path: FINAL_ATTEMPTS, label }, undefined)
+  const refusals = ['NO_AUTH', 'QUOTA_EXCEEDED', 'OVERLOADED'] as const
+  return creating().catch(ignoring('announce a final attempt', refusals, INTERRUPTED))
+}
+
+function deleteContender(session: Coordinator, own: Contender | undefined): void {
+  if (own === undefined) return
+  deleteOwn(session.whole, own.path).catch(ignoring('end a final attempt', INTERRUPTED))
+}
+
+/** Resolves with `undefined` if the read was interrupted, and with none if it was refused. */
+async function fetchContenders(session: Coordinator): Promise<Contender[] | undefined> {
+  try {
+    const names = await fetchChildren(session.whole, FINAL_ATTEMPTS)
+    return contendersAmong(FINAL_ATTEMPTS, names, [TURN_LABEL, RUNNING_LABEL])
+  } catch (error) {
+    ignore(error, 'list the final attempts', 'NO_AUTH', INTERRUPTED)
+    return isOneOf(error, INTERRUPTED) ? undefined : []
+  }
+}
