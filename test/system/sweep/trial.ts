@@ -213,7 +213,13 @@ function kindOf(descriptor: string): string {
   return basename(descriptor).replace(/:\[\d+\]$/, '')
 }
 
-/** Leaves out the descriptors of event loops, because the thread for syncs starts on demand. */
+/**
+ * Leaves out the descriptors of event loops, because the thread for syncs starts on demand. A lock
+ * file counts once: while the process holds the lock, SQLite keeps the descriptor of a probe open
+ * for the next probe, because closing it would release the lock.
+ */
 function filesAndSockets(descriptors: string[]): string[] {
-  return descriptors.filter((name) => !/^(pipe:|anon_inode:\[event|\/dev\/null$|\/$)/.test(name))
+  return descriptors
+    .filter((name) => !/^(pipe:|anon_inode:\[event|\/dev\/null$|\/$)/.test(name))
+    .filter((name, index, all) => !name.endsWith('.lock') || all.indexOf(name) === index)
 }
