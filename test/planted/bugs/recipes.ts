@@ -278,6 +278,116 @@ export const RECIPES: readonly Bug[] = [
     checks: [{ kind: 'recipe', name: 'queue-full-retries', seed: 1 }],
   },
   {
+    name: 'turn-per-process',
+    description: 'the final attempts of different processes do not wait for each other',
+    edits: [['recipes/queue/consuming/turns.js', 'contenders.some(isBehind)', 'false']],
+    checks: [{ kind: 'recipe', name: 'queue-blame', seed: 5 }],
+  },
+  {
+    name: 'turn-per-queue',
+    description: 'without the znodes of turns, the final attempts of one process run together',
+    edits: [
+      [
+        'recipes/queue/consuming/consume-loop.js',
+        'this.#thread.turns',
+        'new this.#thread.turns.constructor()',
+      ],
+    ],
+    checks: [{ kind: 'recipe', name: 'queue-blame', seed: 28 }],
+  },
+  {
+    name: 'passed-turn-forgotten',
+    description: 'an attempt counts as alone beside one that has passed the turn on',
+    edits: [
+      [
+        'recipes/queue/consuming/turns.js',
+        'this.#running === 0 && contenders?.every(isForTurn) === true',
+        'true',
+      ],
+    ],
+    checks: [{ kind: 'recipe', name: 'queue-blame', seed: 3 }],
+  },
+  {
+    name: 'ceded-attempt-decides',
+    description: 'an attempt lets other jobs start, and still counts as alone',
+    edits: [['recipes/queue/consuming/final-attempt.js', 'await cede(place);', '']],
+    checks: [{ kind: 'recipe', name: 'queue-blame', seed: 3 }],
+  },
+  {
+    name: 'old-crash-decides',
+    description: 'any crash of an attempt that ran alone makes a dead letter, not only the latest',
+    edits: [
+      [
+        'recipes/queue/consuming/retries.js',
+        'crash?.stat.czxid === latest && String(crash.data)',
+        'String(crash?.data)',
+      ],
+    ],
+    checks: [{ kind: 'test', name: 'parts/recipes/queue/final-attempts' }],
+  },
+  {
+    name: 'sole-job-stays-alone',
+    description:
+      'with `deaths: 1`, a first attempt counts as alone after another queue has started a job',
+    edits: [
+      [
+        'recipes/queue/consuming/admission.js',
+        'this.sole === undefined || this.sole === locking',
+        'true',
+      ],
+    ],
+    checks: [{ kind: 'recipe', name: 'queue-blame', seed: 3 }],
+  },
+  {
+    name: 'final-attempt-joins-others',
+    description: 'an attempt counts as alone while other jobs of its queue run in its session',
+    edits: [
+      [
+        'recipes/queue/consuming/final-attempt.js',
+        '!turn.isExclusive || admission.count === 0',
+        'true',
+      ],
+      [
+        'recipes/queue/consuming/final-attempt.js',
+        'turn.isExclusive && admission.count === 0',
+        'turn.isExclusive',
+      ],
+    ],
+    checks: [{ kind: 'recipe', name: 'queue-blame', seed: 43 }],
+  },
+  {
+    name: 'final-attempt-holds-queue',
+    description: 'a long final attempt keeps the first attempts of its queue waiting',
+    edits: [['recipes/queue/consuming/final-attempt.js', 'ranMs >= holdMs', 'false']],
+    checks: [{ kind: 'recipe', name: 'queue-blame', seed: 6 }],
+  },
+  {
+    name: 'applicant-holds-queue',
+    description: 'a final attempt that waits for its turn holds back its queue',
+    edits: [
+      ['recipes/queue/consuming/final-attempt.js', 'isNext && this.#isWanted', 'this.#isWanted'],
+    ],
+    checks: [{ kind: 'recipe', name: 'queue-blame', seed: 2 }],
+  },
+  {
+    name: 'turn-never-passed',
+    description: 'a final attempt keeps the turn while it waits for a job that needs it',
+    edits: [['recipes/queue/consuming/final-attempt.js', 'ranMs >= this.#patienceMs', 'false']],
+    checks: [{ kind: 'recipe', name: 'queue-blame', seed: 5 }],
+  },
+  {
+    name: 'limits-never-grow',
+    description: 'a slow poison job stops running alone before each of its crashes',
+    edits: [['recipes/queue/consuming/final-attempt.js', 'const GROWTH = 4', 'const GROWTH = 1']],
+    checks: [{ kind: 'recipe', name: 'queue-blame', seed: 2 }],
+  },
+  {
+    name: 'same-job-gets-turn',
+    description: 'a long healthy job gets the turn before the poison job after every crash',
+    edits: [['recipes/queue/consuming/final-attempt.js', 'ceded * DEFERENCE_MS', '0']],
+    checks: [{ kind: 'test', name: 'parts/recipes/queue/final-attempts' }],
+  },
+  {
     name: 'schedules-early',
     description: 'a job is put shortly before its time',
     edits: [

@@ -142,7 +142,7 @@ class BlameSubject implements Subject<Coordinator> {
     for (const job of open) await this.#put(user, job)
     await this.#noticeBurials(user)
     if (this.#planned.length > 1 && this.#planned.some(({ end }) => end === undefined))
-      await this.#put(user, this.#add('new', { durationMs: 100 }))
+      await this.#put(user, this.#add('new', { durationMs: user.dice.pick([100, 100, 2000]) }))
   }
 
   async #put(user: User<Coordinator>, job: Job): Promise<void> {

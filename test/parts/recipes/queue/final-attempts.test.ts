@@ -1,0 +1,157 @@
+// The final attempts of several queues and processes: whom a crash buries, and who waits for whom.
+// The property `queue-blame` checks the same rules with many seeds.
+import test from 'ava'
+import type { Session } from '../../../../lib/index.js'
+import { Queue } from '../../../../lib/recipes/index.js'
+import type { ConsumeOptions } from '../../../../lib/recipes/index.js'
+import type { Ensemble } from '../../../../lib/testing/index.js'
+import { namesIn, scene } from '../support.js'
+
+const TURNS = '/zookeeper/final-attempts'
+const never = (): Promise<void> => new Promise(() => undefined)
+
+/** Puts a job, with the delivery records of earlier crashes. */
+async function put(zk: Session, queue: string, job: string, ...records: string[]): Promise<void> {
+  const path = await new Queue(zk, queue).put(job)
+  for (const [id, data] of records.entries())
+    await zk.createPath(`${path!.replace('items', 'begun')}@${id}`, data)
+}
+
+function work(
+  zk: Session,
+  queue: string,
+  job: (name: string) => unknown,
+  options: ConsumeOptions,
+): void {
+  new Queue(zk, queue)
+    .consume(async (data) => void (await job(String(data))), {
+      attempts: 1,
+      onError: () => undefined,
+      ...options,
+    })
+    .catch(() => undefined)
+}
+
+async function deadIn(zk: Session, ...queues: string[]): Promise<string[]> {
+  const letters = await Promise.all(queues.map((queue) => new Queue(zk, queue).deadLetters()))
+  return letters.flat().map(({ data }) => String(data))
+}
+
+/**
+ * Starts process 1 again and again, with a worker for `/a` and `/b`, until `/b` is empty. The job
+ * `killer` kills it, and no other job ends. Returns the number of crashes.
+ */
+async function crashesOf(
+  world: Ensemble,
+  [first, other]: readonly [Session, Session, Session],
+  options: ConsumeOptions,
+): Promise<number> {
+  const isOver = (): boolean => namesIn(other, '/b/items').length === 0
+  for (let [session, crashes] = [first, 0]; ; session = await world.join(1), crashes += 1) {
+    let isDoomed = false
+    const job = async (name: string): Promise<void> => {
+      await world.advance(300)
+      isDoomed ||= name === 'killer'
+      await never()
+    }
+    for (const queue of ['/a', '/b']) {
+      work(session, queue, job, options)
+      await world.advance(20)
+    }
+    await world.until(() => isDoomed || isOver())
+    if (isOver()) return crashes
+    await world.kill(1)
+    await world.restart(1)
+  }
+}
+
+for (const [deaths, crashes] of [
+  [1, 2],
+  [5, 6],
+] as const) {
+  test(`a job that never ends is not buried with a killer of another queue, and does not shield it, with deaths: ${deaths}`, async (t) => {
+    const { world, sessions } = await scene(t)
+    const [, two] = sessions
+    await put(two, '/a', 'endless')
+    await put(two, '/b', 'killer')
+    t.is(await crashesOf(world, sessions, { deaths }), crashes)
+    t.deepEqual(await deadIn(two, '/a', '/b'), ['killer'])
+  })
+}
+
+test('an idle worker of another queue does not save a job from its only allowed crash', async (t) => {
+  const { world, sessions } = await scene(t)
+  await put(sessions[1], '/b', 'killer')
+  t.is(await crashesOf(world, sessions, { deaths: 1 }), 1)
+})
+
+test('of the records that a serial worker of 0.8.0 has left, only the latest decides', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one] = sessions
+  const runs: string[] = []
+  await put(one, '/a', 'guilty', 'alone', 'alone')
+  await put(one, '/a', 'excused', 'alone', 'ceded')
+  work(one, '/a', (name) => runs.push(name), { deaths: 2 })
+  await world.advance(3000)
+  t.deepEqual([runs, await deadIn(one, '/a')], [['excused'], ['guilty']])
+})
+
+test('a final attempt that waits for its turn leaves its worker to other jobs, and names no queue', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one, two] = sessions
+  const runs: string[] = []
+  await put(one, '/a', 'long', '')
+  work(one, '/a', never, { deaths: 2 })
+  await world.advance(100)
+  await put(two, '/b', 'suspect', '')
+  await put(two, '/b', 'fresh')
+  work(two, '/b', (name) => runs.push(name), { deaths: 2 })
+  await world.advance(5000)
+  t.deepEqual(runs, ['fresh'])
+  t.regex(namesIn(one, TURNS).join(), /^\d+-turn-\d+,\d+-turn-\d+$/)
+  await world.advance(10_000)
+  t.deepEqual(runs, ['fresh', 'suspect'])
+  t.regex(namesIn(one, TURNS).join(), /^\d+-running-\d+$/)
+})
+
+test('a job that waits for the turn in two processes does not make its own attempt cede', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one] = sessions
+  await put(one, '/a', 'slow', '')
+  for (const session of sessions) work(session, '/a', never, { deaths: 2, concurrency: 2 })
+  await world.advance(30_000)
+  const records = namesIn(one, '/a/begun').map((name) => one.getDataSync(`/a/begun/${name}`))
+  t.deepEqual(
+    records.map(({ data }) => String(data)),
+    ['', 'alone'],
+  )
+})
+
+test('a final attempt starts beside a job of its queue that never ends', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one] = sessions
+  const runs: string[] = []
+  const job = (name: string): unknown => (name === 'endless' ? never() : runs.push(name))
+  await put(one, '/a', 'endless')
+  await put(one, '/a', 'suspect', '')
+  await put(one, '/a', 'fresh')
+  work(one, '/a', job, { deaths: 2, concurrency: 2 })
+  await world.advance(12_000)
+  t.deepEqual([runs, namesIn(one, TURNS)], [['suspect', 'fresh'], []])
+})
+
+test('a worker that stops gives up its place in the wait for the turn', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one, two] = sessions
+  const stopping = new AbortController()
+  await put(one, '/a', 'long', '')
+  work(one, '/a', never, { deaths: 2 })
+  await put(two, '/b', 'suspect', '')
+  const options = { attempts: 1, deaths: 2, signal: stopping.signal }
+  const working = new Queue(two, '/b').consume(() => t.fail(), options)
+  await world.advance(1000)
+  stopping.abort(new Error('enough'))
+  await t.throwsAsync(working, { message: 'enough' })
+  await world.advance(1000)
+  t.is(namesIn(one, TURNS).length, 1)
+})
