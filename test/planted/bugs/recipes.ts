@@ -286,13 +286,7 @@ export const RECIPES: readonly Bug[] = [
   {
     name: 'turn-per-queue',
     description: 'without the znodes of turns, the final attempts of one process run together',
-    edits: [
-      [
-        'recipes/queue/consuming/consume-loop.js',
-        'this.#thread.turns',
-        'new this.#thread.turns.constructor()',
-      ],
-    ],
+    edits: [['recipes/queue/consuming/consume-loop.js', 'Turns.of(this.#session)', 'new Turns()']],
     checks: [{ kind: 'recipe', name: 'queue-blame', seed: 28 }],
   },
   {
@@ -305,13 +299,13 @@ export const RECIPES: readonly Bug[] = [
         'true',
       ],
     ],
-    checks: [{ kind: 'recipe', name: 'queue-blame', seed: 3 }],
+    checks: [{ kind: 'recipe', name: 'queue-blame', seed: 7 }],
   },
   {
     name: 'ceded-attempt-decides',
     description: 'an attempt lets other jobs start, and still counts as alone',
     edits: [['recipes/queue/consuming/final-attempt.js', 'await cede(place);', '']],
-    checks: [{ kind: 'recipe', name: 'queue-blame', seed: 3 }],
+    checks: [{ kind: 'recipe', name: 'queue-blame', seed: 5 }],
   },
   {
     name: 'old-crash-decides',
@@ -324,19 +318,6 @@ export const RECIPES: readonly Bug[] = [
       ],
     ],
     checks: [{ kind: 'test', name: 'parts/recipes/queue/final-attempts' }],
-  },
-  {
-    name: 'sole-job-stays-alone',
-    description:
-      'with `deaths: 1`, a first attempt counts as alone after another queue has started a job',
-    edits: [
-      [
-        'recipes/queue/consuming/admission.js',
-        'this.sole === undefined || this.sole === locking',
-        'true',
-      ],
-    ],
-    checks: [{ kind: 'recipe', name: 'queue-blame', seed: 3 }],
   },
   {
     name: 'final-attempt-joins-others',
@@ -353,7 +334,7 @@ export const RECIPES: readonly Bug[] = [
         'turn.isExclusive',
       ],
     ],
-    checks: [{ kind: 'recipe', name: 'queue-blame', seed: 43 }],
+    checks: [{ kind: 'recipe', name: 'queue-blame', seed: 34 }],
   },
   {
     name: 'final-attempt-holds-queue',
@@ -364,10 +345,8 @@ export const RECIPES: readonly Bug[] = [
   {
     name: 'applicant-holds-queue',
     description: 'a final attempt that waits for its turn holds back its queue',
-    edits: [
-      ['recipes/queue/consuming/final-attempt.js', 'isNext && this.#isWanted', 'this.#isWanted'],
-    ],
-    checks: [{ kind: 'recipe', name: 'queue-blame', seed: 2 }],
+    edits: [['recipes/queue/consuming/final-attempt.js', 'isNext || isHolding', 'true']],
+    checks: [{ kind: 'recipe', name: 'queue-blame', seed: 5 }],
   },
   {
     name: 'turn-never-passed',

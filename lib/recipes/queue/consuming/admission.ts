@@ -2,12 +2,8 @@
  * Counts the items that run at the same time. That enforces `concurrency`, and lets an item that
  * may be crashing its process run while no other item does (final-attempt.ts).
  */
-import { handledElsewhere } from '../../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { Users, perPath } from '../../common/per-path.js'
-import type { QueueItem } from '../dequeuing/queue-item.js'
-import { cede } from './retries.js'
-import { Turns } from './turns.js'
 
 /** A counter of running work, whose decrease can be awaited. */
 export class RunningItems {
@@ -43,6 +39,8 @@ export class Admission extends RunningItems {
   readonly calls: Users
   /** For each of those calls, the function that tells whether it could start another item. */
   readonly capacities: Set<() => boolean> = new Set()
+  /** The number of final attempts that wait or run. */
+  finalAttempts = 0
   readonly #reservations = new Set<object>()
 
   private constructor(session: Coordinator, forget: () => void) {
@@ -68,44 +66,4 @@ export class Admission extends RunningItems {
     if (isReserved) this.#reservations.add(owner)
     else if (this.#reservations.delete(owner)) this.end(0)
   }
-}
-
-type Locking = Promise<readonly QueueItem<Coordinator>[]>
-
-/**
- * The running items of all queues in one thread. With `deaths: 1`, a first attempt can make a dead
- * letter too. It takes no turn, so it counts as alone only while it is the thread's *sole* item.
- */
-export class ThreadItems {
-  count = 0
-  readonly turns: Turns = new Turns()
-  /** The request for the lock of the sole item. */
-  sole: Locking | undefined
-  #ceding: Promise<unknown> | undefined
-
-  static of({ origin, jobs }: Coordinator): ThreadItems {
-    const { threads } = origin.context.of(Threads)
-    if (!threads.has(jobs.all)) threads.set(jobs.all, new ThreadItems())
-    return threads.get(jobs.all)!
-  }
-
-  end(count: number): void {
-    this.count -= count
-    if (this.count === 0) this.sole = undefined
-  }
-
-  /** Returns what the items of that request must await, so that no other item counts as sole. */
-  admit(locking: Locking): Promise<unknown> | undefined {
-    if (this.sole === undefined || this.sole === locking) return this.#ceding
-    this.#ceding = this.sole
-      .then((items) => Promise.all(items.map(({ place }) => cede(place))), handledElsewhere)
-      .finally(() => (this.#ceding = undefined))
-    this.sole = undefined
-    return this.#ceding
-  }
-}
-
-class Threads {
-  /** By `jobs.all`, because separate clients of the same servers act like separate processes. */
-  readonly threads = new WeakMap<object, ThreadItems>()
 }

@@ -26,7 +26,7 @@ import type { Job } from './job-call.js'
 import { JobThrottle } from './job-throttle.js'
 import type { JobRate } from './job-throttle.js'
 import { multiInFolders } from '../znodes/queue-folders.js'
-import { Admission, RunningItems, ThreadItems } from './admission.js'
+import { Admission, RunningItems } from './admission.js'
 import { FinalAttempt } from './final-attempt.js'
 import type { Run, Start } from './final-attempt.js'
 import { compareEntries, priorityOf } from '../index/index-entry.js'
@@ -41,6 +41,7 @@ import type { AttemptListener, QueueItem } from '../dequeuing/queue-item.js'
 import { lockItems } from '../dequeuing/dequeue.js'
 import { deadLetterReason, fetchCrashes, isFinalAttempt, storeFailure } from './retries.js'
 import type { RetryRules } from './retries.js'
+import { Turns } from './turns.js'
 import { log, logJob, logQueue } from '../queue-log.js'
 import { withoutRecord } from '../outcomes/result-writer.js'
 import type { Complete, ResultWriter } from '../outcomes/result-writer.js'
@@ -109,7 +110,6 @@ export class ConsumeLoop {
    */
   readonly #running: RunningItems
   readonly #admission: Admission
-  readonly #thread: ThreadItems
   readonly #throttle: JobThrottle | undefined
   /** The batches and items that the end of this loop waits for. */
   readonly #tasks = new RunningItems()
@@ -151,7 +151,6 @@ export class ConsumeLoop {
     this.#running = running
     this.#index = indexOf(session, plan.queue)
     this.#admission = Admission.of(session, plan.queue)
-    this.#thread = ThreadItems.of(session)
     this.#throttle =
       plan.rate && new JobThrottle(session, plan.queue, plan.rate, this.#waitForItems)
   }
@@ -338,7 +337,6 @@ export class ConsumeLoop {
   }
 
   #releaseCapacity(count: number): void {
-    this.#thread.end(count)
     this.#running.end(count)
     this.#admission.end(count)
   }
@@ -348,7 +346,7 @@ export class ConsumeLoop {
     const worker = {
       rules,
       admission: this.#admission,
-      turns: this.#thread.turns,
+      turns: Turns.of(this.#session),
       signal: this.#ending.signal,
       hasCapacity: this.#hasCapacity,
       start: (claim: Claim, how: Start) => this.#lock([claim], 1, [], how),
@@ -373,10 +371,9 @@ export class ConsumeLoop {
     const { concurrency, rules } = this.#plan
     const { signal } = this.#ending
     const isSerial = concurrency === 1 && this.#admission.calls.count === 1
-    const isSole = how === undefined && rules?.deaths === 1 && isSerial && this.#thread.count === 0
-    const isAlone = how === 'alone' || isSole
+    // With `deaths: 1`, a serial worker never repeats a job after a crash, whatever else has run.
+    const isAlone = how === undefined ? isSerial && rules?.deaths === 1 : how === 'alone'
     const wasBusy = this.#index.hasLocks
-    this.#thread.count += wanted
     this.#running.count += wanted
     this.#admission.count += wanted
     this.#batches += 1
@@ -384,11 +381,7 @@ export class ConsumeLoop {
     let items: Item[] = []
     try {
       const [tracking, evicts] = [rules && { isAlone }, this.#plan.results !== undefined]
-      const locking = lockItems(claims, { wanted, writes, tracking, evicts, signal })
-      if (isSole) this.#thread.sole = locking
-      items = await locking
-      const ceding = items.length > 0 ? this.#thread.admit(locking) : undefined
-      if (ceding !== undefined) await ceding
+      items = await lockItems(claims, { wanted, writes, tracking, evicts, signal })
       this.#full = undefined
     } catch (error) {
       if (codeOf(error) === 'QUOTA_EXCEEDED') await this.#awaitSpace(error, wasBusy)

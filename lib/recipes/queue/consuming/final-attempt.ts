@@ -20,7 +20,7 @@ import type { RetryRules } from './retries.js'
 import { POLL_MS } from './turns.js'
 import type { Turn, Turns } from './turns.js'
 
-/** How long an attempt that runs alone keeps other jobs of its queue waiting. */
+/** How long an attempt keeps other jobs of its queue waiting: before its turn, and during it. */
 const HOLD_MS = 2000
 /**
  * How long an attempt waits for running jobs, and how long it keeps other final attempts waiting.
@@ -60,49 +60,70 @@ export class FinalAttempt {
   readonly #claim: Claim
   readonly #session: Coordinator
   readonly #patienceMs: number
+  readonly #askedAt: number
+  /** True if no other final attempt of the queue has come before it in this session. */
+  readonly #isFirst: boolean
 
   constructor(worker: Worker, claim: Claim) {
     this.#worker = worker
     this.#claim = claim
     this.#session = claim.session
     this.#patienceMs = PATIENCE_MS * GROWTH ** excessCrashes(worker.rules, claim.crashRecords)
+    this.#askedAt = claim.session.clock.mono()
+    this.#isFirst = worker.admission.finalAttempts === 0
   }
 
   /** Resolves when the attempt has ended, or will not be made for now. */
   async run(): Promise<void> {
-    const { rules, signal, start } = this.#worker
+    const { rules, admission, signal, start } = this.#worker
     const claim = this.#claim.reserve()
-    let turn: Turn | undefined
+    admission.finalAttempts += 1
     this.#reserve(true)
     try {
       const crashes = await abortable(fetchCrashes(claim), signal)
       if (deadLetterReason(rules, crashes) !== undefined)
         return await this.#awaitEnd(await start(claim, 'bury'))
-      const ceded = cededCount(crashes)
       logJob(claim, 'waits for its turn to run alone, after %d crashes', crashes.length)
-      turn = await abortable(this.#takeTurn(ceded), signal, (late) => late?.end())
-      if (turn !== undefined) await this.#useTurn(turn, HOLD_MS * GROWTH ** ceded)
+      const ceded = cededCount(crashes)
+      for (let isOver = false; !isOver && this.#isWanted;) {
+        const turn = await this.#takeTurn(ceded)
+        if (turn === undefined) return
+        isOver = await this.#useTurn(turn, HOLD_MS * GROWTH ** ceded).finally(() => turn.end())
+      }
     } catch (error) {
       if (this.#session.endReason === undefined) throw error
       ignore(error, 'make a final attempt', SESSION_ENDED, signal)
     } finally {
-      turn?.end()
+      admission.finalAttempts -= 1
       claim.release()
       this.#reserve(false)
     }
   }
 
+  /**
+   * Later jobs of the queue wait at first. That keeps their order, and they may be poison jobs too,
+   * whose crash would count against the attempt that has the turn. Only the first final attempt
+   * holds them back, so that the waits do not add up.
+   */
   #takeTurn(ceded: number): Promise<Turn | undefined> {
-    const { turns, hasCapacity } = this.#worker
-    const now = this.#session.clock.mono()
-    return turns.take({
+    const { turns, hasCapacity, signal } = this.#worker
+    const { clock } = this.#session
+    const holdMs = Math.ceil(this.#askedAt + HOLD_MS - clock.mono())
+    const state = { isNext: false, isHolding: this.#isFirst && holdMs > 0 }
+    const update = (change: Partial<typeof state>): void => {
+      const { isNext, isHolding } = Object.assign(state, change)
+      this.#reserve((isNext || isHolding) && this.#isWanted)
+    }
+    const timer = clock.setTimer(Math.max(holdMs, 0), () => update({ isHolding: false }))
+    const taking = turns.take({
       session: this.#session,
-      readyAt: now + ceded * DEFERENCE_MS,
-      patientUntil: now + this.#patienceMs,
+      readyAt: this.#askedAt + ceded * DEFERENCE_MS,
+      patientUntil: this.#askedAt + this.#patienceMs,
       isWanted: () => this.#isWanted,
       hasCapacity,
-      onNext: (isNext) => this.#reserve(isNext && this.#isWanted),
+      onNext: (isNext) => update({ isNext }),
     })
+    return abortable(taking, signal, (late) => late?.end()).finally(() => clock.clearTimer(timer))
   }
 
   /** False if the worker stops, or the item is paused, gone or taken by another process. */
@@ -115,7 +136,8 @@ export class FinalAttempt {
     this.#worker.admission.reserve(this, isReserved)
   }
 
-  async #useTurn(turn: Turn, holdMs: number): Promise<void> {
+  /** Resolves with false if the attempt is no longer wanted, or the worker had no capacity. */
+  async #useTurn(turn: Turn, holdMs: number): Promise<boolean> {
     const { admission, hasCapacity, start } = this.#worker
     const claim = this.#claim
     const isReady = (): boolean => hasCapacity() && (!turn.isExclusive || admission.count === 0)
@@ -124,19 +146,21 @@ export class FinalAttempt {
     const end = this.#session.clock.mono() + waitMs
     while (!isReady() && this.#isWanted && this.#session.clock.mono() < end)
       await this.#awaitChange(admission, POLL_MS)
-    if (!this.#isWanted || !hasCapacity()) return
+    if (!this.#isWanted || !hasCapacity()) return false
     if (turn.isExclusive && admission.count === 0) {
       logJob(claim, 'runs alone')
       const run = await start(claim, 'alone')
       if (run !== undefined) await this.#keepAlone(run, turn, holdMs)
-      return this.#awaitEnd(run)
+      await this.#awaitEnd(run)
+      return true
     }
     logJob(claim, 'does not run alone, because other jobs take too long')
     await turn.pass()
-    if (!this.#isWanted || !hasCapacity()) return
+    if (!this.#isWanted || !hasCapacity()) return false
     const starting = start(claim, 'shared')
     this.#reserve(false)
     await this.#awaitEnd(await starting)
+    return true
   }
 
   /** Lets others run once they have waited long enough. Resolves when the turn is over. */

@@ -84,9 +84,10 @@ export interface RetryOptions<Delay = number> {
    * The number of crashes or session expiries during an item's attempts after which it becomes a
    * dead letter: a positive integer, or `Infinity`. This stops a poison message. The last of these
    * crashes must happen while the item runs alone: no other item's final attempt runs in any
-   * process, and no other item of the queue runs in that session. So healthy items are not
-   * dead-lettered along with it. An item that keeps others waiting for long stops running alone,
-   * and can then cause a few more crashes. Requires `attempts`.
+   * process, and no other item of the queue runs in that session. That protects the healthy items
+   * that have crashed along with it. An item that keeps others waiting for long stops running
+   * alone, and can then cause a few more crashes. With `deaths: 1` and a `concurrency` of 1, the
+   * first crash always makes a dead letter. Requires `attempts`.
    *
    * @default 5
    */

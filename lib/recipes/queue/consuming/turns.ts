@@ -55,6 +55,12 @@ export class Turns {
   #isHeld = false
   #isServing = false
 
+  static of({ origin, jobs }: Coordinator): Turns {
+    const { threads } = origin.context.of(Threads)
+    if (!threads.has(jobs.all)) threads.set(jobs.all, new Turns())
+    return threads.get(jobs.all)!
+  }
+
   /** Resolves with `undefined` if the applicant no longer wants the turn. */
   take(applicant: Applicant): Promise<Turn | undefined> {
     return new Promise((resolve) => {
@@ -88,20 +94,21 @@ export class Turns {
     return this.#running === 0 && contenders?.every(isForTurn) === true
   }
 
-  #pause({ clock }: Coordinator): Promise<void> {
+  #pause({ clock }: Coordinator, pauseMs = POLL_MS): Promise<void> {
     for (const applicant of this.#waiting.keys()) applicant.onNext(false)
-    return new Promise((resolve) => void clock.setTimer(POLL_MS, resolve))
+    return new Promise((resolve) => void clock.setTimer(pauseMs, resolve))
   }
 
   /** Gets the turn for the applicant, and resolves when this thread no longer has it. */
   async #offer(applicant: Applicant): Promise<void> {
     const { session } = applicant
     const own = await createContender(session, TURN_LABEL)
-    while (applicant.isWanted()) {
+    // The first pauses are short, so that short attempts follow each other quickly.
+    for (let pauseMs = 1; applicant.isWanted(); pauseMs = Math.min(pauseMs + 1, POLL_MS)) {
       const contenders = await fetchContenders(session)
       const isBehind = (other: Contender): boolean =>
         own !== undefined && isForTurn(other) && other.sequence < own.sequence
-      if (contenders === undefined || contenders.some(isBehind)) await this.#pause(session)
+      if (contenders === undefined || contenders.some(isBehind)) await this.#pause(session, pauseMs)
       else if (mayStart(applicant, this.#isClear(contenders)))
         return this.#grant(applicant, own, this.#isClear(contenders))
       else break
@@ -140,6 +147,11 @@ export class Turns {
       answer({ isExclusive, isAwaited, pass, end: () => end() })
     })
   }
+}
+
+class Threads {
+  /** By `jobs.all`, because separate clients of the same servers act like separate processes. */
+  readonly threads = new WeakMap<object, Turns>()
 }
 
 function mayStart({ session, readyAt, patientUntil }: Applicant, isClear: boolean): boolean {

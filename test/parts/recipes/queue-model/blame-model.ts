@@ -71,8 +71,8 @@ export class BlameModel {
   /** True if a crash during both runs must not make a dead letter of `run`. */
   #excuses(other: Run, run: Run): boolean {
     const isNear = other.worker.process === run.worker.process
-    // With `deaths: 1`, a first attempt knows only the jobs of its own process.
-    if (excessOf(run) < 0) return isNear
+    // With `deaths: 1`, a first attempt knows only the jobs of its own worker.
+    if (excessOf(run) < 0) return other.worker === run.worker
     return other.worker === run.worker || (excessOf(other) >= 0 && (isNear || this.#hasSharedTurns))
   }
 
@@ -106,11 +106,11 @@ function excessOf({ crashes, job }: Run): number {
 
 /** How long a worker with these runs may start none of its queue's jobs. */
 function waitMsMax(runs: readonly Run[], jobs: readonly Job[]): number {
-  if (runs.length === 0) return 0
   const due = jobs.flatMap(({ lastRun, end }) =>
     !end && lastRun && !runs.includes(lastRun) ? [excessOf(lastRun) + 1] : [],
   )
-  // A final attempt waits for the running jobs, or else runs alone itself.
+  // A final attempt waits for its turn, or for the running jobs, or else runs alone itself.
+  if (runs.length === 0) return due.some((excess) => excess >= 0) ? HOLD_MS : 0
   return Math.max(
     ...due.map((excess) => (excess < 0 ? 0 : PATIENCE_MS * GROWTH ** excess)),
     ...runs.map((run) => (excessOf(run) < 0 ? 0 : HOLD_MS * GROWTH ** excessOf(run))),

@@ -65,24 +65,59 @@ async function crashesOf(
   }
 }
 
-for (const [deaths, crashes] of [
-  [1, 2],
-  [5, 6],
-] as const) {
-  test(`a job that never ends is not buried with a killer of another queue, and does not shield it, with deaths: ${deaths}`, async (t) => {
-    const { world, sessions } = await scene(t)
-    const [, two] = sessions
-    await put(two, '/a', 'endless')
-    await put(two, '/b', 'killer')
-    t.is(await crashesOf(world, sessions, { deaths }), crashes)
-    t.deepEqual(await deadIn(two, '/a', '/b'), ['killer'])
-  })
-}
-
-test('an idle worker of another queue does not save a job from its only allowed crash', async (t) => {
+test('a job that never ends is not buried with a killer of another queue, and does not shield it', async (t) => {
   const { world, sessions } = await scene(t)
-  await put(sessions[1], '/b', 'killer')
+  const [, two] = sessions
+  await put(two, '/a', 'endless')
+  await put(two, '/b', 'killer')
+  t.is(await crashesOf(world, sessions, { deaths: 5 }), 6)
+  t.deepEqual(await deadIn(two, '/a', '/b'), ['killer'])
+})
+
+test('with deaths: 1, a serial worker repeats no job after a crash, whatever other queues have run', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [, two] = sessions
+  await put(two, '/a', 'payment')
+  await put(two, '/b', 'killer')
   t.is(await crashesOf(world, sessions, { deaths: 1 }), 1)
+  t.deepEqual(await deadIn(two, '/a', '/b'), ['payment', 'killer'])
+})
+
+test('later jobs do not overtake a final attempt that waits for a short one', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one] = sessions
+  const runs: string[] = []
+  await put(one, '/a', 'short', '')
+  await put(one, '/b', 'first', '')
+  await put(one, '/b', 'second')
+  work(one, '/a', () => world.advance(1500), { deaths: 2 })
+  await world.advance(100)
+  work(one, '/b', (name) => runs.push(name), { deaths: 2 })
+  await world.advance(5000)
+  t.deepEqual(runs, ['first', 'second'])
+})
+
+test('a final attempt does not starve behind long jobs while an endless one runs elsewhere', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one, two] = sessions
+  const runs: string[] = []
+  await put(one, '/a', 'endless', '')
+  work(one, '/a', never, { deaths: 2 })
+  await world.advance(15_000)
+  await put(two, '/b', 'suspect', '')
+  for (const name of ['b1', 'b2', 'b3']) await put(two, '/b', name)
+  work(two, '/b', (name) => (runs.push(name), world.advance(25_000)), { deaths: 2 })
+  await world.advance(60_000)
+  t.deepEqual(runs, ['b1', 'suspect', 'b2'])
+})
+
+test('processes hand the turn over without a pause of their own for each job', async (t) => {
+  const { world, sessions } = await scene(t)
+  let done = 0
+  for (let count = 0; count < 100; count += 1) await put(sessions[0], '/a', 'suspect', '')
+  for (const session of sessions) work(session, '/a', () => (done += 1), { deaths: 2 })
+  await world.advance(4000)
+  t.is(done, 100)
 })
 
 test('of the records that a serial worker of 0.8.0 has left, only the latest decides', async (t) => {
@@ -103,14 +138,14 @@ test('a final attempt that waits for its turn leaves its worker to other jobs, a
   await put(one, '/a', 'long', '')
   work(one, '/a', never, { deaths: 2 })
   await world.advance(100)
-  await put(two, '/b', 'suspect', '')
+  for (let count = 0; count < 3; count += 1) await put(two, '/b', 'suspect', '')
   await put(two, '/b', 'fresh')
   work(two, '/b', (name) => runs.push(name), { deaths: 2 })
   await world.advance(5000)
   t.deepEqual(runs, ['fresh'])
   t.regex(namesIn(one, TURNS).join(), /^\d+-turn-\d+,\d+-turn-\d+$/)
   await world.advance(10_000)
-  t.deepEqual(runs, ['fresh', 'suspect'])
+  t.deepEqual(runs, ['fresh', 'suspect', 'suspect', 'suspect'])
   t.regex(namesIn(one, TURNS).join(), /^\d+-running-\d+$/)
 })
 
