@@ -113,7 +113,19 @@ export function traced<T>(
   return trace.run(() => request(trace))
 }
 
-/** True if the channel has subscribers. */
+let isMuted = false
+
+/** True if a request that starts now is published. */
 export function isTracing(): boolean {
-  return requests.hasSubscribers
+  return requests.hasSubscribers && !isMuted
+}
+
+/** Does not publish the requests that `send` starts before it returns. */
+export function untraced<T>(send: () => T): T {
+  isMuted = true
+  try {
+    return send()
+  } finally {
+    isMuted = false
+  }
 }

@@ -1,10 +1,14 @@
 // An idle worker is visible, and takes nothing from the program for that.
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { channel } from 'node:diagnostics_channel'
+import { mock } from 'node:test'
 import test from 'ava'
 import { admin } from '../../../lib/admin/index.js'
 import { fetchExtras } from '../../../lib/admin/queue-extras.js'
 import { dataOfLimits } from '../../../lib/app/session/calls/quota.js'
+import { Client } from '../../../lib/client/session/client.js'
 import { PERMS, acl, encodeName, open } from '../../../lib/index.js'
-import type { Session } from '../../../lib/index.js'
+import type { RequestContext, Session } from '../../../lib/index.js'
 import { Queue } from '../../../lib/recipes/index.js'
 import { fetchQueueNames } from '../../../lib/recipes/queue/znodes/worker-format.js'
 import { ensemble } from '../../../lib/testing/index.js'
@@ -14,12 +18,14 @@ import { Gateways } from '../../simulation/clients/gateways.js'
 import { ask } from '../admin/support.js'
 import { connectFrom } from '../client/simulated.js'
 import { LIMIT_BYTES, oneVoter } from '../recipes/queue/small-state.js'
-import { inBoth } from './support.js'
+import { inBoth, services } from './support.js'
 
 const MAILS = '/queues/mails'
 const WORKERS = '/zookeeper/workers'
 /** The end of a limit fires no watch, so a worker may take this long to notice it. */
 const NOTICE_MS = 3000
+/** A client reads the ACLs only once a minute. */
+const ACL_NOTICE_MS = 60_000 + NOTICE_MS
 const idle = (): void => undefined
 
 async function txnsInAMinute(world: Ensemble, zk: Session): Promise<number> {
@@ -107,7 +113,7 @@ inBoth(test, 'a worker that may not write waits for the permission', async (t, s
   await world.advance(1000)
   t.is(await txnsInAMinute(world, zk), 0)
   await zk.setACL(WORKERS, acl.world(PERMS.ALL))
-  await world.advance(NOTICE_MS)
+  await world.advance(ACL_NOTICE_MS)
   t.deepEqual([await fetchExtras(zk, MAILS), errors], [{ workers: 1 }, []])
 })
 
@@ -140,7 +146,7 @@ for (const ancestor of ['/', '/shop', '/shop/eu', '/shop/eu/queues'])
         zk.existsSync(WORKERS) ? zk.getChildrenSync(WORKERS).children : []
       const permit = async (perms: number): Promise<void> => {
         await zk.setACL(ancestor, acl.world(perms))
-        await world.advance(NOTICE_MS)
+        await world.advance(ACL_NOTICE_MS)
       }
       await zk.createPath('/shop/eu/queues')
       await permit(PERMS.ALL & ~PERMS.READ)
@@ -172,6 +178,61 @@ inBoth(test, 'one process shows 100 workers, and another when one stops', async 
   const names = await fetchQueueNames(zk, '/queues')
   t.deepEqual([names.length, names.includes('user-104')], [100, true])
 })
+
+inBoth(
+  test.serial,
+  "an idle worker is in no trace and no caller's context",
+  async (t, scene) => {
+    const { world, one, zk } = scene
+    const caller = new AsyncLocalStorage<string>()
+    const seen: unknown[] = []
+    const record = (context: unknown): void =>
+      void seen.push([(context as RequestContext).path, caller.getStore()])
+    const starts = channel('tracing:vivarium:request:start')
+    starts.subscribe(record)
+    t.teardown(() => starts.unsubscribe(record))
+    t.teardown(() => caller.disable())
+    caller.run('request', () => one.queue('mails').work(idle))
+    await world.advance(10_000)
+    const folder = `${WORKERS}/%2Fqueues%2Fmails`
+    const path = `${folder}/${zk.getChildrenSync(folder).children[0]}`
+    t.deepEqual(
+      seen.findLast((each) => String(each).startsWith(path)),
+      [path, undefined],
+    )
+    seen.length = 0
+    await world.advance(180_000)
+    // `open` looks for expired keys also without a worker.
+    t.deepEqual(
+      seen.filter((each) => !/^\/(adapters|limits|stores),/.test(String(each))),
+      [],
+    )
+  },
+  1,
+)
+
+for (const state of ['shown', 'private', 'refused'] as const)
+  test.serial(`a client reads each path once a minute for idle ${state} workers`, async (t) => {
+    const { world, one, zk } = await services(t, 'clients', { size: 1 })
+    if (state === 'refused') await zk.create(WORKERS, '', { acl: acl.world(PERMS.READ) })
+    for (let user = 0; user < 150; user++) {
+      await zk.createPath(`/shop/${user}/queues`)
+      const session = one.zk.namespace(`/shop/${user}`)
+      ;(await open({ session, onError: idle })).queue('mails').work(idle)
+    }
+    if (state === 'private') await zk.setACL('/shop', acl.world(PERMS.ALL & ~PERMS.READ))
+    await world.advance(ACL_NOTICE_MS)
+    const spies = (['getACL', 'getQuota', 'getAllChildrenNumber'] as const).map((name) =>
+      mock.method(Client.prototype, name),
+    )
+    t.teardown(() => mock.reset())
+    await world.advance(59_000)
+    const reads = spies.flatMap((spy, at) =>
+      spy.mock.calls.map((call) => `${at} ${call.arguments[0]}`),
+    )
+    t.is(reads.length, new Set(reads).size)
+    t.true(reads.length <= { shown: 202, private: 2, refused: 307 }[state], `${reads.length}`)
+  })
 
 test('an idle worker takes no space while the state is nearly full', async (t) => {
   const { world, zk: first } = await oneVoter(t)

@@ -6,10 +6,13 @@
  * could use the space of items or locks, or would reveal a name that an ACL hides. A program with a
  * queue for each user shows only some workers.
  *
- * No watch reports a new ACL or the size of the state, so a session reads them at intervals. It
- * writes only after a change, because even a refused write is a txn.
+ * No watch reports a new ACL or the size of the state, so a session reads them at intervals: a
+ * replica in its own tree, and a client, which must ask its server, rarely. A session writes only
+ * after a change, because even a refused write is a txn.
  */
 import { onAbort } from '../../../app/api/abort.js'
+import { withoutContext } from '../../../app/api/caller-context.js'
+import { untraced } from '../../../app/api/diagnostics.js'
 import { INTERRUPTED, ignore, ignoring, isOneOf } from '../../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { codeOf } from '../../../core/base/kind.js'
@@ -27,7 +30,11 @@ import { workersFolderOf } from '../znodes/worker-format.js'
 const WORKERS_MAX = 100
 /** While the tree uses more than this share of its size limit, no further worker is shown. */
 const STATE_SHARE = 0.75
-const REVIEW_MS = 2000
+/** The ancestors that all workers' folders share. */
+const FOLDERS = [WORKERS_PATH, parentOf(WORKERS_PATH)]
+const CHECK_MS = 2000
+/** A client reviews its workers this often while nothing else changes. */
+const CLIENT_REVIEW_MS = 60_000
 
 /** The paths are of the whole tree. */
 interface Worker {
@@ -37,16 +44,19 @@ interface Worker {
   readonly signal: AbortSignal
   /** True if the znode may exist. */
   isShown: boolean
-  /** The conditions under which the znode was last refused. */
-  refusal?: Conditions | undefined
+  /** The conditions under which the znode was last refused. Only a lack of space sets `space`. */
+  refusal?: { readonly acls: string; readonly space: Space | undefined } | undefined
 }
 
-/** What decides whether the server accepts the znode of a worker. */
-interface Conditions {
-  /** The ACLs and the quotas' limits above that znode, as a text to compare. */
-  readonly rules: string
+interface Space {
+  /** The limits of the quotas above the workers' folders, as a text to compare. */
+  readonly limits: string
   /** The number of znodes in the quota or, without a quota, in the tree. */
   readonly znodes: number
+}
+
+function hasGrown(before: Space | undefined, now: Space): boolean {
+  return before !== undefined && (now.limits !== before.limits || now.znodes < before.znodes)
 }
 
 /**
@@ -69,6 +79,11 @@ class Roster {
   readonly #workers = new Set<Worker>()
   #isRunning = false
   #hasChanged = false
+  /** When a client must read the ACLs again. */
+  #reviewAt = -Infinity
+  #wasTight = false
+  /** The space at the last review, if a worker waits for more. */
+  #tooLittle: Space | undefined
   #wake: (() => void) | undefined
 
   constructor(session: Coordinator) {
@@ -78,13 +93,15 @@ class Roster {
   add(worker: Worker): void {
     this.#workers.add(worker)
     const onChange = (): void => {
+      this.#reviewAt = -Infinity
       if (this.#workers.size > WORKERS_MAX && !worker.isShown) return
       this.#hasChanged = true
       this.#wake?.()
     }
     onAbort(worker.signal, onChange)
-    if (this.#isRunning) onChange()
-    else this.#run().catch(ignoring('show workers', INTERRUPTED))
+    onChange()
+    if (!this.#isRunning)
+      void withoutContext(() => this.#run().catch(ignoring('show workers', INTERRUPTED)))
   }
 
   /** Ends after the last worker, or rejects at the end of the session. */
@@ -99,38 +116,61 @@ class Roster {
       this.#hasChanged = false
       // Without a leader, a write would hold back the session's later reads.
       if (session.state === 'connected')
-        await this.#review().catch(ignoring('review the shown workers', INTERRUPTED))
+        await this.#check().catch((error: unknown) => {
+          if (isOneOf(error, INTERRUPTED)) this.#reviewAt = -Infinity
+          else ignore(error, 'review the shown workers')
+        })
       for (const worker of this.#workers)
         if (worker.signal.aborted && !worker.isShown) this.#workers.delete(worker)
       if (this.#workers.size === 0) break
-      const options = { wakers: [waker], timeoutMs: REVIEW_MS }
+      const options = { wakers: [waker], timeoutMs: CHECK_MS }
       await waitFor(session, () => this.#hasChanged || undefined, options)
     }
     this.#isRunning = false
   }
 
-  async #review(): Promise<void> {
+  /** Between its reviews, a client asks its server only if a worker waits for space. */
+  async #check(): Promise<void> {
+    const session = this.#session
+    const limits = new Limits(session)
+    const isTight = isStateAbove(session, STATE_SHARE)
+    const isDue =
+      session.hasWholeTree ||
+      session.clock.mono() >= this.#reviewAt ||
+      isTight !== this.#wasTight ||
+      (this.#tooLittle !== undefined && hasGrown(this.#tooLittle, await limits.space()))
+    if (!isDue) return
+    this.#reviewAt = session.clock.mono() + CLIENT_REVIEW_MS
+    this.#wasTight = isTight
+    this.#tooLittle = undefined
+    await this.#review(limits, isTight ? 0 : WORKERS_MAX)
+  }
+
+  /** @param max No further worker is shown beyond this number. */
+  async #review(limits: Limits, max: number): Promise<void> {
     const workers = [...this.#workers]
-    const limits = new Limits(this.#session)
-    const parents = [...new Set(workers.map(({ parent }) => parent))]
-    const arePublic = await Promise.all(parents.map((parent) => limits.mayAnybodyList(parent)))
-    const publicParents = new Set(parents.filter((_, at) => arePublic[at]))
-    const mayShow = ({ signal, parent }: Worker): boolean =>
-      !signal.aborted && publicParents.has(parent)
-    const unwanted = workers.filter((worker) => worker.isShown && !mayShow(worker))
-    await Promise.all(unwanted.map((worker) => this.#hide(worker)))
-    if (isStateAbove(this.#session, STATE_SHARE)) return
-    const free = WORKERS_MAX - workers.filter(({ isShown }) => isShown).length
-    const next = workers.filter((worker) => !worker.isShown && mayShow(worker)).slice(0, free)
-    const conditions = await Promise.all(next.map(({ path }) => limits.conditionsOf(path)))
-    await Promise.all(next.map((worker, at) => this.#show(worker, conditions[at]!)))
+    const mayShow = async ({ signal, parent }: Worker): Promise<boolean> =>
+      !signal.aborted && (await limits.mayAnybodyList(parent))
+    const shown = workers.filter(({ isShown }) => isShown)
+    await Promise.all(shown.map(async (worker) => (await mayShow(worker)) || this.#hide(worker)))
+    const free = max - shown.filter(({ isShown }) => isShown).length
+    const next: Worker[] = []
+    for (const worker of workers)
+      if (next.length < free && !worker.isShown && (await mayShow(worker))) next.push(worker)
+    if (next.length === 0) return
+    const [space, acls] = await Promise.all([
+      limits.space(),
+      Promise.all(next.map(({ path }) => limits.aclsAbove(path))),
+    ])
+    await Promise.all(next.map((worker, at) => this.#show(worker, acls[at]!, space)))
+    if (next.some(({ refusal }) => refusal?.space)) this.#tooLittle = space
   }
 
   /** Never rejects. */
-  async #show(worker: Worker, now: Conditions): Promise<void> {
+  async #show(worker: Worker, acls: string, space: Space): Promise<void> {
     const session = this.#session
     const { path, refusal } = worker
-    if (refusal?.rules === now.rules && refusal.znodes <= now.znodes) return
+    if (refusal?.acls === acls && !hasGrown(refusal.space, space)) return
     worker.isShown = true
     worker.refusal = undefined
     try {
@@ -139,10 +179,12 @@ class Roster {
       // An earlier attempt has lost its answer.
       if (codeOf(error) === 'NODE_EXISTS') return
       ignore(error, 'show a worker', 'NO_AUTH', 'QUOTA_EXCEEDED', INTERRUPTED)
-      if (isOneOf(error, INTERRUPTED)) return this.#hide(worker)
+      if (isOneOf(error, INTERRUPTED)) {
+        this.#reviewAt = -Infinity
+        return this.#hide(worker)
+      }
       worker.isShown = false
-      // Free space does not end a refusal by an ACL.
-      worker.refusal = codeOf(error) === 'QUOTA_EXCEEDED' ? now : { ...now, znodes: 0 }
+      worker.refusal = { acls, space: codeOf(error) === 'QUOTA_EXCEEDED' ? space : undefined }
     }
   }
 
@@ -159,10 +201,11 @@ class Roster {
   }
 }
 
-/** Reads the ACLs and the quotas for one review. */
+/** Reads the ACLs and the quotas for one review, each at most once. */
 class Limits {
   readonly #session: Coordinator
   readonly #acls = new Map<string, Promise<readonly Acl[]>>()
+  #space: Promise<Space> | undefined
 
   constructor(session: Coordinator) {
     this.#session = session
@@ -170,34 +213,36 @@ class Limits {
 
   /** True if everybody may list the znode and all its ancestors. */
   async mayAnybodyList(path: string): Promise<boolean> {
-    const [acl, isAbovePublic] = await Promise.all([
-      this.#aclOf(path),
-      path === '/' || this.mayAnybodyList(parentOf(path)),
-    ])
-    return (
-      isAbovePublic && acl.some(({ scheme, perms }) => scheme === 'world' && perms & PERMS.READ)
+    if (path !== '/' && !(await this.mayAnybodyList(parentOf(path)))) return false
+    const acl = await this.#aclOf(path)
+    return acl.some(({ scheme, perms }) => scheme === 'world' && perms & PERMS.READ)
+  }
+
+  /** Resolves with the ACLs that can refuse the znode of a worker, as a text to compare. */
+  async aclsAbove(worker: string): Promise<string> {
+    const acls = await Promise.all([parentOf(worker), ...FOLDERS].map((path) => this.#aclOf(path)))
+    return JSON.stringify(
+      acls.map((acl) => acl.map(({ scheme, id, perms }) => [scheme, id, perms])),
     )
   }
 
-  async conditionsOf(worker: string): Promise<Conditions> {
-    const paths = [parentOf(worker), WORKERS_PATH, parentOf(WORKERS_PATH)]
-    const [acls, quotas, total] = await Promise.all([
-      Promise.all(paths.map((path) => this.#aclOf(path))),
-      Promise.all(paths.map((path) => this.#session.getQuota(path))),
-      this.#session.getAllChildrenNumber('/'),
-    ])
-    const rules = JSON.stringify([
-      acls.map((acl) => acl.map(({ scheme, id, perms }) => [scheme, id, perms])),
-      quotas.map((quota) => [quota?.hardCount, quota?.hardBytes]),
-    ])
-    return { rules, znodes: quotas.find((quota) => quota !== undefined)?.used.count ?? total }
+  space(): Promise<Space> {
+    return (this.#space ??= Promise.all([
+      Promise.all(FOLDERS.map((path) => this.#read((session) => session.getQuota(path)))),
+      this.#read((session) => session.getAllChildrenNumber('/')),
+    ]).then(([quotas, total]) => ({
+      limits: JSON.stringify(quotas.map((quota) => [quota?.hardCount, quota?.hardBytes])),
+      znodes: quotas.find((quota) => quota !== undefined)?.used.count ?? total,
+    })))
   }
 
   /** A missing znode counts as open, because a recipe would create it so. */
   #aclOf(path: string): Promise<readonly Acl[]> {
+    const { hasWholeTree, scope } = this.#session
+    if (hasWholeTree) return Promise.resolve(scope.peek(path)?.acl ?? OPEN_ACL)
     const reading =
       this.#acls.get(path) ??
-      this.#session.getACL(path).then(
+      this.#read((session) => session.getACL(path)).then(
         ({ acl }) => acl,
         (error: unknown) => {
           if (!isOneOf(error, 'NO_NODE', 'NO_AUTH')) throw error
@@ -206,5 +251,12 @@ class Limits {
       )
     this.#acls.set(path, reading)
     return reading
+  }
+
+  /** The program has not asked for these reads, so they stay out of its traces and metrics. */
+  #read<T>(read: (session: Coordinator) => Promise<T>): Promise<T> {
+    // The read could otherwise send the program's batched writes, which must be published.
+    this.#session.scope.held.submitAll()
+    return untraced(() => read(this.#session))
   }
 }
