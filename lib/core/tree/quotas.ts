@@ -29,7 +29,7 @@ export interface Quota extends Usage {
   readonly limits: QuotaLimits
   /**
    * The part of the usage that the reserve has admitted (protocol/quota-reserve.ts). Whatever
-   * shrinks the subtree reduces it. Only the leader counts it.
+   * shrinks the subtree reduces it. Only the leader counts it, and each new leader begins at zero.
    */
   readonly reserved?: Usage
 }
@@ -65,8 +65,8 @@ export class Quotas {
   limit(path: string, data: Uint8Array | undefined, usageOf: (root: string) => Usage): void {
     const root = quotaRoot(path, LIMITS)
     if (root === undefined) return
-    const { count, bytes } = this.#quotas.get(root) ?? usageOf(root)
-    this.#set(root, { count, bytes, limits: parseLimits(data) ?? NO_LIMITS })
+    const usage = this.#quotas.get(root) ?? usageOf(root)
+    this.#set(root, { ...usage, limits: parseLimits(data) ?? NO_LIMITS })
   }
 
   /** Removes the quota that the deleted znode at `path` had set, if any. */

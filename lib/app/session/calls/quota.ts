@@ -26,7 +26,9 @@ import { Namespace } from './namespace.js'
  * every write that would exceed it with `QUOTA_EXCEEDED`. Each limit is a non-negative integer, or
  * −1 to remove it. An omitted limit keeps its value.
  *
- * Only the workers of a queue exceed a hard limit, by a few znodes, so that they can empty it.
+ * The workers of a queue can exceed a hard limit by a reserve of 1,000 znodes and 64 KiB, so that
+ * they can empty the queue. Any client that may write in the subtree can use that reserve too, and
+ * each new leader grants it again. So a quota is no defence against a hostile writer.
  */
 export interface QuotaLimits {
   /** Soft limit on the number of znodes, including the znode with the quota. It is not enforced. */

@@ -72,6 +72,8 @@ test('the reserve of a quota is bounded, begins at the usage, and is freed by de
   await t.throwsAsync(create('byte', 1), { code })
   await Promise.all(Array.from({ length: QUOTA_RESERVE_COUNT - 1 }, (_, at) => create(`${at}`)))
   await t.throwsAsync(create('more'), { code })
+  await zk.setQuota('/a', { hardCount: 1 })
+  await t.throwsAsync(create('more'), { code })
   await zk.delete('/a/large')
   await create('byte', 1)
   await t.throwsAsync(create('more'), { code })
