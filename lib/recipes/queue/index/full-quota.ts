@@ -60,7 +60,7 @@ export async function sendLock(
     if (codeOf(cause) !== 'QUOTA_EXCEEDED') throw cause
     await index.lookUpQuota()
     if (!index.hasQuota) throw cause
-    const message = `no job of ${queue} can start, because there is no space for its lock. If a hard quota on the queue or an ancestor is full, raise it: Apache ZooKeeper and leaders up to 0.8.0 keep no reserve for workers. The refusal was: ${reasonOf(cause)}`
+    const message = `no job of ${queue} can start, because there is no space for its lock. If a hard quota on the queue or an ancestor is full, raise it: either its reserve for workers is used up, as by hundreds of queues, or the server keeps no reserve, like Apache ZooKeeper and leaders up to 0.8.0. The refusal was: ${reasonOf(cause)}`
     throw new ZooKeeperError('QUOTA_EXCEEDED', message, { path: claim.path, cause })
   }
 }
