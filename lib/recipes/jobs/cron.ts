@@ -160,7 +160,7 @@ function warningForDate(
 ): string | undefined {
   if (parsed?.hasWrongWeekday === false) return undefined
   const problem = parsed ? 'has the wrong weekday' : 'does not exist or has no supported form'
-  return `the date ${describe(text)} ${problem}, and is read as ${timeText(date)}. Write it as YYYY-MM-DDTHH:mm`
+  return `the date ${describe(text)} ${problem}, and is read as ${timeText(date)}. To keep that instant, write "${timeText(date)}"`
 }
 
 /** Like all times of a schedule, the result is a whole second. */

@@ -184,6 +184,8 @@ test('any other date keeps its meaning, and has a warning that names the instant
     const cron = new Cron(date, 'UTC')
     t.is(cron.date, Date.parse(`${instant}Z`), date)
     t.true(cron.warnings.join().includes(`is read as ${instant}:00.000Z`), date)
+    const advised = new Cron(/write "(.*)"$/.exec(cron.warnings.join())?.[1], 'Asia/Tokyo')
+    t.deepEqual([advised.date, advised.warnings], [cron.date, []], date)
   }
   for (const date of ['2099-06-31 09:00', '2099-06-03 25:00'])
     t.throws(() => new Cron(date, 'UTC'), { code: 'BAD_ARGUMENTS' }, date)
