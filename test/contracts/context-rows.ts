@@ -155,6 +155,16 @@ export const VIRTUAL_ROWS: readonly Row<VirtualScene>[] = [
     calls: 5,
   },
   {
+    of: 'QueueWorkerEvents.completed QueueWorkerEvents.failed',
+    async give({ zk }, name, completed, failed) {
+      const queue = (await vivarium.open({ session: zk, onError: asIs })).queue(name)
+      const job = (value: unknown): unknown => value === 0 || fail()
+      const worker = tenant.run('stranger', () => queue.work(job, { attempts: 1 }))
+      worker.on('completed', completed).on('failed', failed)
+    },
+    provoke: ({ other }) => each((name) => times(2, (n) => other.queue(name).put(n))),
+  },
+  {
     of: 'SharedQueue.work:retried ValidateOptions.validate:job OpenOptions.onError:job',
     async give({ zk }, _, job, validate, onError) {
       const own = await vivarium.open({ session: zk, onError })

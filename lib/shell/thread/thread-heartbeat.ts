@@ -36,7 +36,7 @@ export class HeartbeatWatch {
   readonly #timers: Timers
   #timer: unknown
   #seen: number
-  /** The counter when the last message arrived. That message is newer than what the counter says. */
+  /** The counter when the last message arrived, which is newer than what the counter says. */
   #heardAt = 0
   #misses = 0
 
