@@ -75,7 +75,7 @@ export class FinalAttempt {
 
   /** Resolves when the attempt has ended, or will not be made for now. */
   async run(): Promise<void> {
-    const { rules, admission, signal, start } = this.#worker
+    const { rules, admission, hasCapacity, signal, start } = this.#worker
     const claim = this.#claim.reserve()
     admission.finalAttempts += 1
     this.#reserve(true)
@@ -89,6 +89,8 @@ export class FinalAttempt {
         const turn = await this.#takeTurn(ceded)
         if (turn === undefined) return
         isOver = await this.#useTurn(turn, HOLD_MS * GROWTH ** ceded).finally(() => turn.end())
+        // Another `consume` call of this session can take the item.
+        isOver ||= admission.hasCapacity && !hasCapacity()
       }
     } catch (error) {
       if (this.#session.endReason === undefined) throw error

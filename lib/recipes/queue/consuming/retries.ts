@@ -19,6 +19,7 @@ import { fetchZnode } from '../../common/reads.js'
 import type { Znode } from '../../common/reads.js'
 import { lastingReserveOps } from '../../common/reserve.js'
 import type { Claim } from '../index/claim.js'
+import { multiOverQuota } from '../index/full-quota.js'
 import { QueueIndex } from '../index/queue-index.js'
 import {
   ALONE,
@@ -319,11 +320,11 @@ export function deadLetterReason(rules: RetryRules, crashes: Crashes): string | 
 export async function cede({ claim, lock, lockZxid, delivery }: LockedItem): Promise<void> {
   logJob(claim, 'no longer runs alone, because other jobs wait')
   const write = (...ops: Op[]): Promise<unknown> =>
-    claim.session.patient.multi([checkSameZnode(lock, lockZxid), ...ops])
+    multiOverQuota(claim, [checkSameZnode(lock, lockZxid), ...ops])
   try {
     await write(op.delete(delivery!), op.create(delivery!, CEDED)).catch((error: unknown) => {
       if (codeOf(error) !== 'QUOTA_EXCEEDED') throw error
-      return write(op.setData(delivery!, ''))
+      return write(op.setData(delivery!, CEDED))
     })
   } catch (error) {
     ignore(error, 'change a delivery record', 'NO_NODE', 'BAD_VERSION', INTERRUPTED)

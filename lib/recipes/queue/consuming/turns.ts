@@ -74,7 +74,8 @@ export class Turns {
     this.#isServing = true
     for (let first; (first = this.#firstWanted());) {
       const isClear = this.#isClear(await fetchContenders(first.session))
-      const next = [...this.#waiting.keys()].find((applicant) => mayStart(applicant, isClear))
+      const due = [...this.#waiting.keys()].filter((applicant) => mayStart(applicant, isClear))
+      const next = due.find((applicant) => applicant.hasCapacity()) ?? due[0]
       await (next === undefined ? this.#pause(first.session) : this.#offer(next))
     }
     this.#isServing = false

@@ -111,6 +111,52 @@ test('a final attempt does not starve behind long jobs while an endless one runs
   t.deepEqual(runs, ['b1', 'suspect', 'b2'])
 })
 
+test('a final attempt whose worker is full leaves the queue to another worker of its session', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one, two] = sessions
+  const runs: string[] = []
+  await put(one, '/a', 'short', '')
+  work(one, '/a', () => world.advance(5000), { deaths: 2 })
+  await world.advance(200)
+  await put(two, '/b', 'suspect', '')
+  await put(two, '/b', 'endless')
+  const job = (name: string): unknown => (name === 'endless' ? never() : runs.push(name))
+  work(two, '/b', job, { deaths: 2 })
+  await world.advance(3000)
+  work(two, '/b', job, { deaths: 2 })
+  await world.advance(30_000)
+  await put(two, '/b', 'fresh')
+  await world.advance(1000)
+  t.deepEqual(runs, ['suspect', 'fresh'])
+})
+
+test('the final attempts of a full worker do not keep the turn from an idle one', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one, two] = sessions
+  const runs: string[] = []
+  await put(two, '/c', 'short', '')
+  work(two, '/c', () => world.advance(5000), { deaths: 2 })
+  for (let count = 0; count < 10; count += 1) await put(one, '/a', 'endless', '')
+  work(one, '/a', never, { deaths: 2 })
+  await world.advance(30_000)
+  await put(one, '/b', 'suspect', '')
+  work(one, '/b', (name) => runs.push(name), { deaths: 2 })
+  await world.advance(25_000)
+  t.deepEqual(runs, ['suspect'])
+})
+
+test('under a full quota, a final attempt that cedes leaves the record that raises its limit', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one] = sessions
+  await put(one, '/a', 'slow', '')
+  await put(one, '/a', 'fresh')
+  await one.setQuota('/a', { hardCount: 1 })
+  work(one, '/a', never, { deaths: 2, concurrency: 2 })
+  await world.advance(3000)
+  const { data, stat } = one.getDataSync(`/a/begun/${namesIn(one, '/a/begun').at(-1)}`)
+  t.deepEqual([String(data), stat.version], ['ceded', 0])
+})
+
 test('processes hand the turn over without a pause of their own for each job', async (t) => {
   const { world, sessions } = await scene(t)
   let done = 0
