@@ -113,19 +113,7 @@ export function traced<T>(
   return trace.run(() => request(trace))
 }
 
-let isMuted = false
-
-/** True if a request that starts now is published. */
+/** True if the channel has subscribers. */
 export function isTracing(): boolean {
-  return requests.hasSubscribers && !isMuted
-}
-
-/** Does not publish the requests that `send` starts before it returns. */
-export function untraced<T>(send: () => T): T {
-  isMuted = true
-  try {
-    return send()
-  } finally {
-    isMuted = false
-  }
+  return requests.hasSubscribers
 }

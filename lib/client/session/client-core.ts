@@ -8,7 +8,7 @@ import { heartbeatIntervalMs } from '../../core/base/time-budget.js'
 import type { OutcomeResult } from '../../core/protocol/request.js'
 import type { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { rejection } from '../../app/api/deferred.js'
-import { isTracing, traced } from '../../app/api/diagnostics.js'
+import { traced } from '../../app/api/diagnostics.js'
 import type { RequestTrace } from '../../app/api/diagnostics.js'
 import { Lease, warnOfShortSession } from '../../app/api/lease.js'
 import type { Moment } from '../../app/api/lease.js'
@@ -171,7 +171,7 @@ export class ClientCore extends SessionCore implements HostedSession {
     trace?: RequestTrace,
   ): Promise<T> {
     const { operation, request, convert } = read
-    if (trace === undefined && isTracing()) {
+    if (trace === undefined && this.isTraced) {
       const path = 'path' in request ? request.path : undefined
       return traced({ operation, path, session: this.tracedId }, (started) =>
         this.ask(read, signal, owner, started),

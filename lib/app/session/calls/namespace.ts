@@ -88,6 +88,11 @@ export class Namespace implements WatchOwner, Requester {
     return this.core.held
   }
 
+  /** Does not publish the requests that `send` starts before it returns. */
+  untraced<T>(send: () => T): T {
+    return this.core.untraced(send)
+  }
+
   get state(): StateSummary {
     return this.core.localState
   }

@@ -84,6 +84,7 @@ export class SessionCore implements ViewSession, WatchOwner {
   readonly listeners: Listeners<EventsOf> = new Listeners<EventsOf>(SESSION_EVENTS)
   readonly watches: SessionWatches
   readonly held: HeldWrites
+  #isMuted = false
   /**
    * The session's identities, for the permission checks of all later requests and reads. The array
    * is replaced, never changed.
@@ -159,6 +160,23 @@ export class SessionCore implements ViewSession, WatchOwner {
 
   protected get tracedId(): SessionId {
     return this.#id
+  }
+
+  /** True if a request that starts now is published on the diagnostics channels. */
+  protected get isTraced(): boolean {
+    return isTracing() && !this.#isMuted
+  }
+
+  /** Does not publish the requests that `send` starts before it returns. */
+  untraced<T>(send: () => T): T {
+    // A request could otherwise send the program's batched writes, which must be published.
+    this.held.submitAll()
+    this.#isMuted = true
+    try {
+      return send()
+    } finally {
+      this.#isMuted = false
+    }
   }
 
   get #name(): string {
@@ -317,7 +335,7 @@ export class SessionCore implements ViewSession, WatchOwner {
     trace?: RequestTrace,
   ): Promise<T> {
     this.held.submitAll()
-    if (trace === undefined && isTracing())
+    if (trace === undefined && this.isTraced)
       return traced(contextOf(body, this.tracedId), (started) =>
         this.submit(body, bytes, signal, convert, owner, started),
       )
@@ -347,7 +365,7 @@ export class SessionCore implements ViewSession, WatchOwner {
     trace?: RequestTrace,
   ): Promise<T> {
     this.held.submitCollected()
-    if (trace === undefined && isTracing())
+    if (trace === undefined && this.isTraced)
       return traced({ operation, path, session: this.#id }, (started) =>
         this.read(operation, path, evaluate, signal, owner, started),
       )

@@ -12,7 +12,6 @@
  */
 import { onAbort } from '../../../app/api/abort.js'
 import { withoutContext } from '../../../app/api/caller-context.js'
-import { untraced } from '../../../app/api/diagnostics.js'
 import { INTERRUPTED, ignore, ignoring, isOneOf } from '../../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { codeOf } from '../../../core/base/kind.js'
@@ -255,8 +254,6 @@ class Limits {
 
   /** The program has not asked for these reads, so they stay out of its traces and metrics. */
   #read<T>(read: (session: Coordinator) => Promise<T>): Promise<T> {
-    // The read could otherwise send the program's batched writes, which must be published.
-    this.#session.scope.held.submitAll()
-    return untraced(() => read(this.#session))
+    return this.#session.scope.untraced(() => read(this.#session))
   }
 }
