@@ -27,7 +27,7 @@ const EXEMPT = {
   'It returns a field of the object.': `Coordinator.{id,timeout,state,alive,endReason,draining,resumes,current,patient,clock}
     LiveObject.live Config.{version,fault} GroupMembership.live
     Membership.{session,token,held,lost} PersistentEphemeral.{session,token}
-    QueueItem.{path,id,key,session,token,attempt,held,lost,signal}`,
+    QueueItem.{path,id,key,session,token,attempt,isLastAttempt,createdAt,held,lost,signal}`,
 }
 
 /**

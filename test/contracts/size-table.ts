@@ -42,7 +42,7 @@ const EXEMPT = {
     Config.{ready,value,version,fault,[Symbol.asyncIterator]} ConfigSet.{ready,values,[Symbol.asyncIterator]} Counter.{ready,value}
     GroupMembership.{ready,members,live,on,off} Membership.{session,token,held,lost} PersistentEphemeral.{ready,session,token,on,off}
     Queue.{counts,get,result,list,isPaused,deadLetters,schedules} SharedQueue.{counts,get,result,list,isPaused,deadLetters,schedules}
-    QueueItem.{path,id,key,session,token,attempt,held,lost,signal}
+    QueueItem.{path,id,key,session,token,attempt,isLastAttempt,createdAt,held,lost,signal}
     Store.{ready,size,get,has,entry,keys,values,entries,on,off,[Symbol.iterator]} SharedStore.{get,has,entry,keys,entries,onChange}
     RateLimiter.{ready,peek} SharedLimit.peek SharedSettings.{value,onChange} Shared.scheduleState fetchScheduleState
     Topic.subscribe SharedTopic.subscribe Subscription.ready RunningSubscription.ready

@@ -78,6 +78,7 @@ export async function queue(bench: Bench): Promise<void> {
   }
 
   const aboutOne = async (where: string): Promise<void> => {
+    await one(`SharedQueue.add: ${where}`, () => named.add('0', LAST))
     for (const [owner, calls] of both) {
       const put = (options: object) => calls.put('0', options as PutOnceOptions)
       const row = (call: string, what: string, run: () => unknown): Promise<unknown> =>

@@ -436,6 +436,10 @@ export const ROWS: Readonly<Record<string, SizeRow>> = {
   'SharedQueue.put: value': queueRow('SharedQueue', 'value'),
   'SharedQueue.put: id': queueRow('SharedQueue', 'id'),
   'SharedQueue.put: key': queueRow('SharedQueue', 'key'),
+  'SharedQueue.add: value': {
+    ...queueRow('SharedQueue', 'value'),
+    accept: ({ shared, name }, text) => shared.queue(name).add(text, { id: 'i', key: 'k' }),
+  },
   'Shared.queue: name': queueRow('SharedQueue', 'name'),
   'Queue.consume SharedQueue.work: result': outcomeRow('result'),
   'QueueItem.progress: value': outcomeRow('progress'),
