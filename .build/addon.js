@@ -21,5 +21,6 @@ export function buildAddon() {
   console.log(
     `better-sqlite3 12 downloads or compiles its binary for Node ${process.versions.node}`,
   )
-  execSync('npm run --silent install', { cwd, stdio: 'pipe', maxBuffer: Infinity })
+  // The output is shown only after a failure, and must then name the cause.
+  execSync('npm run install', { cwd, stdio: 'pipe', encoding: 'utf8', maxBuffer: Infinity })
 }
