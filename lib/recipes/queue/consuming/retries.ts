@@ -87,8 +87,8 @@ export interface RetryOptions<Delay = number> {
    * crashes must happen while the item runs alone: no other item's final attempt runs in any
    * process, and no other item of the queue runs in that session. That protects the healthy items
    * that have crashed along with it. An item that keeps others waiting for long stops running
-   * alone, and can then cause a few more crashes. With `deaths: 1` and a `concurrency` of 1, the
-   * first crash always makes a dead letter. Requires `attempts`.
+   * alone, and can then cause a few more crashes. With `deaths: 1`, the first crash makes a dead
+   * letter if the session can run only one item of the queue at a time. Requires `attempts`.
    *
    * @default 5
    */
