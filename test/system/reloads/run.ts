@@ -11,6 +11,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { parseArgs } from 'node:util'
+import { onSmallMachine } from '../../../benchmarks/harness/small-machine.js'
 import '../../guard.js'
 import { eventually, pause, rootPath } from '../../support.js'
 
@@ -38,13 +39,9 @@ for (const [name, value] of Object.entries(values)) {
 const cwd = mkdtempSync(join(tmpdir(), 'vivarium-reloads-'))
 const dir = join(cwd, 'data')
 const deploy = (release: string): void => writeFileSync(join(cwd, 'release'), release)
-const totalKib = Number(values['memory-mib']) * 1024
-const meminfo = readFileSync('/proc/meminfo', 'utf8').replace(/\d+/, String(totalKib))
-writeFileSync(join(cwd, 'meminfo'), meminfo)
 deploy('first')
 
-// In its own mount namespace, the service sees a small machine. Nothing enforces that size.
-const mount = ['sh', '-c', 'mount --bind meminfo /proc/meminfo && exec "$@"', 'sh']
+const [unshare, ...small] = onSmallMachine(Number(values['memory-mib']), cwd)
 const start = [CLI, 'start', rootPath('dist/test/system/reloads/service.js'), '--dir', dir]
 const flags = [
   '--workers',
@@ -54,8 +51,7 @@ const flags = [
   '--',
   values['znode-bytes'],
 ]
-const command = ['--map-root-user', '--mount', ...mount, process.execPath, ...start, ...flags]
-const primary = spawn('unshare', command, { cwd })
+const primary = spawn(unshare, [...small, process.execPath, ...start, ...flags], { cwd })
 process.once('SIGINT', () => process.exit(1))
 process.once('exit', () => {
   primary.kill('SIGKILL')
