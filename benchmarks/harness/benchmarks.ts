@@ -13,7 +13,7 @@ const FOLDERS = {
   open: ['calls', 'store-mix', 'queue', 'job-results', 'web-requests', 'names'],
   recipes: ['redis', 'recipes-beside-redis', 'large-store', 'recipes'],
   znodes: ['read-path', 'write-path', 'read-write-mix', 'many-processes', 'links', 'client'],
-  process: ['host-cost', 'memory', 'full-state', 'restart', 'handover'],
+  process: ['host-cost', 'memory', 'full-state', 'sizing', 'restart', 'handover'],
 }
 
 export const NAMES: readonly string[] = Object.values(FOLDERS).flat()

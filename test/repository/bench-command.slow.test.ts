@@ -2,6 +2,7 @@
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import test from 'ava'
+import { testWithMounts } from '../mounts.js'
 import { rootPath } from '../support.js'
 
 const bench = (...args: string[]) =>
@@ -10,6 +11,13 @@ const bench = (...args: string[]) =>
 test.serial('a benchmark with sizes runs with the given one', async (t) => {
   t.timeout(300_000)
   t.regex((await bench('large-store', '123')).stdout, /^123 /m)
+})
+
+testWithMounts('the sizing table has what fits into a container of the given size', async (t) => {
+  t.timeout(300_000)
+  const { stdout } = await bench(...'sizing --memory-mib 512 --bytes 10000'.split(' '))
+  t.regex(stdout, /^\| 512 MiB \| \d+ \| \d{3} MiB \| [\d,]{3,5} \(store\) .* \d,\d{3} \(state\) /m)
+  await t.throwsAsync(bench('sizing', '--kinds', 'locks'), { message: /found locks/ })
 })
 
 test('a benchmark without sizes refuses a number', async (t) => {
