@@ -41,7 +41,7 @@ import { deadLettersOf } from './management/dead-letter.js'
 import type { DeadLetter } from './management/dead-letter.js'
 import { cancelItem, changeById, endDelay, replaceItem } from './management/item-changes.js'
 import type { ListedItem } from './management/item-details.js'
-import { releaseLookups } from './index/name-lookups.js'
+import { awaitsLoad, awaitsLookup, releaseLookups } from './index/name-lookups.js'
 import { fetchIsPaused, setPause } from './index/pauses.js'
 import type { Consumer } from './consuming/job-call.js'
 import { LateResults } from './consuming/late-results.js'
@@ -279,7 +279,7 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
     change: typeof cancelItem,
   ): Promise<boolean> {
     checkText('the id of an item', id)
-    return this.#write(options, async (signal) => {
+    const write = async (signal: AbortSignal | undefined): Promise<boolean> => {
       const [target, idMarker] = [
         { session: this.#session, queue: this.path, signal },
         idMarkerOf(id),
@@ -287,7 +287,8 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
       return (
         (await changeInOrder(target, idMarker, () => changeById(target, idMarker, change))) === true
       )
-    })
+    }
+    return this.#write(options, write, () => awaitsLookup(this.#session, this.path))
   }
 
   /**
@@ -349,7 +350,7 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
    * queue.
    */
   counts(options?: TimeoutOptions): Promise<QueueCounts> {
-    return this.#read(options, () => fetchCounts(this.#session, this.path))
+    return this.#read(options, () => fetchCounts(this.#session, this.path), awaitsLoad)
   }
 
   /**
@@ -361,7 +362,9 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
   get(id: string, options?: TimeoutOptions): Promise<ListedItem | undefined> {
     return attempt(() => {
       checkText('the id of an item', id)
-      return this.#read(options, () => fetchById(this.#session, this.path, idMarkerOf(id)))
+      const [session, queue] = [this.#session, this.path]
+      const read = (): ReturnType<typeof fetchById> => fetchById(session, queue, idMarkerOf(id))
+      return this.#read(options, read, () => awaitsLookup(session, queue))
     }) as Promise<ListedItem | undefined>
   }
 
@@ -413,9 +416,9 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
     const { offset = 0, ...limits } = options ?? {}
     checkInteger('offset', offset, Number.MAX_SAFE_INTEGER, 0)
     const [session, queue] = [this.#session, this.path]
-    const all = await this.#read<ScannedJob[]>(limits, () =>
-      state === 'completed' ? scanCompleted(session, queue) : fetchByState(session, queue, state),
-    )
+    const scan = (): Promise<ScannedJob[]> =>
+      state === 'completed' ? scanCompleted(session, queue) : fetchByState(session, queue, state)
+    const all = await this.#read(limits, scan, awaitsLoad)
     for (let at = offset; at < all.length; at += PAGE_SIZE) {
       const page = all.slice(at, at + PAGE_SIZE)
       const items = await this.#step(limits, () =>
@@ -499,18 +502,30 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
       for (const name of ['filter', 'onProgress'] as const)
         if (options?.[name] !== undefined) checkFunction(`option '${name}'`, options[name])
       const [session, queue] = [this.#session, this.path]
-      const step: Bulk['step'] = (one) => this.#step(options, one)
+      const step: Bulk['step'] = (one, awaited) => this.#step(options, one, awaited)
       return trackWrite(session, queue, options?.signal, run({ ...options, session, queue, step }))
     })
   }
 
-  /** Calls `read` when this process has everything that was committed before. */
-  #read<T>(options: TimeoutOptions | undefined, read: () => Promise<T>): Promise<T> {
+  /**
+   * Calls `read` when this process has everything that was committed before.
+   *
+   * @param awaited Names what `read` waits for.
+   */
+  #read<T>(
+    options: TimeoutOptions | undefined,
+    read: () => Promise<T>,
+    awaited?: Awaiting,
+  ): Promise<T> {
     return attempt(() => {
       checkTimeoutOptions(options)
-      return this.#step(options, (signal) =>
-        this.#session.patient.sync(this.path, { signal }).then(read),
-      )
+      let isSynced = false
+      const run = async (signal?: AbortSignal): Promise<T> => {
+        await this.#session.patient.sync(this.path, { signal })
+        isSynced = true
+        return read()
+      }
+      return this.#step(options, run, () => (isSynced ? awaited?.() : undefined))
     })
   }
 
@@ -532,9 +547,10 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
   #write<T>(
     options: TimeoutOptions | undefined,
     write: (signal: AbortSignal | undefined) => Promise<T>,
+    awaited?: Awaiting,
   ): Promise<T> {
     const [session, path] = [this.#session, this.path]
-    return withTimeout({ session, path }, options, (signal) =>
+    return withTimeout({ session, path, awaited }, options, (signal) =>
       trackWrite(session, path, signal, write(signal)),
     )
   }

@@ -62,6 +62,19 @@ export function releaseLookups(session: Coordinator, queue: string): void {
     perPath(session, Lookup, 'namespace').get(queue, folder)?.users.release()
 }
 
+/** For the `TimeoutError` of a call that needs the names of all jobs. */
+export function awaitsLoad(): string {
+  return 'this process to load the queue (a long one needs a longer timeout)'
+}
+
+/** For the `TimeoutError` of a call with an id, which needs all names only to fill a lookup. */
+export function awaitsLookup(session: Coordinator, queue: string): string | undefined {
+  const lookups = Object.keys(OWNERS).map((folder) =>
+    perPath(session, Lookup, 'namespace').get(queue, folder),
+  )
+  return lookups.some((lookup) => lookup && lookup.waitingCalls > 0) ? awaitsLoad() : undefined
+}
+
 /**
  * Returns the names in `folder` that belong to those owners. The result is at least as new as the
  * responses to earlier requests.
@@ -132,6 +145,7 @@ function lookupOf(session: Coordinator, queue: string, folder: Folder): Lookup {
  */
 class Lookup {
   readonly users: Users
+  waitingCalls = 0
   /** Most owners have one name, and need no set. */
   readonly #names = new Map<string, string | Set<string>>()
   readonly #watcher: FolderWatcher
@@ -162,7 +176,9 @@ class Lookup {
   async namesOf(owners: readonly string[], isIndexLoading: boolean): Promise<string[]> {
     const endUse = this.users.add()
     this.users.lingerMs = idleMsOf(0)
+    this.waitingCalls += 1
     await this.#watcher.caughtUp()
+    this.waitingCalls -= 1
     this.users.lingerMs &&= idleMsOf(isIndexLoading ? 0 : this.#names.size)
     endUse()
     if (this.#endReason !== undefined) throw this.#endReason

@@ -18,8 +18,9 @@ import { isStateAbove } from '../../common/budgets.js'
 import { sendBatch } from '../../common/batches.js'
 import type { Part } from '../../common/batches.js'
 import { fetchStat } from '../../common/reads.js'
-import type { TimeoutOptions } from '../../common/timeouts.js'
+import type { Awaiting, TimeoutOptions } from '../../common/timeouts.js'
 import { sleep } from '../../common/wait-for.js'
+import { awaitsLoad } from '../index/name-lookups.js'
 import { deadLetterDeletion, retryDeadLetter } from './dead-letter.js'
 import { forgetRemoved, removalOf } from './item-changes.js'
 import { fetchDetails } from './item-details.js'
@@ -65,7 +66,7 @@ export interface Bulk<Item = ListedItem> extends BulkOptions<Buffer, Item> {
   readonly session: Coordinator
   readonly queue: string
   /** Runs one step of the call with the caller's timeout and signal. */
-  readonly step: <T>(run: (signal?: AbortSignal) => Promise<T>) => Promise<T>
+  readonly step: <T>(run: (signal?: AbortSignal) => Promise<T>, awaited?: Awaiting) => Promise<T>
 }
 
 /**
@@ -111,7 +112,7 @@ export async function inBatches<Scanned, Item>(
 ): Promise<number> {
   const { session, queue, step, filter, onProgress } = bulk
   await step(() => session.patient.sync(queue))
-  const all = await step(source.scan)
+  const all = await step(source.scan, awaitsLoad)
   let count = 0
   for (let at = 0; at < all.length; at += BATCH_MAX) {
     let batch = all.slice(at, at + BATCH_MAX)

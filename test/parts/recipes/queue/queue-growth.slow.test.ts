@@ -4,7 +4,7 @@ import type { Coordinator } from '../../../../lib/index.js'
 import { Queue } from '../../../../lib/recipes/index.js'
 import { IS_THOROUGH } from '../../../thorough.js'
 import { simulated } from '../../client/simulated.js'
-import { countReads } from '../support.js'
+import { countReads, reasonOf } from '../support.js'
 
 type Work = (queue: Queue<Coordinator>, names: readonly string[]) => Promise<unknown>
 
@@ -79,4 +79,24 @@ test('a consumer of a long queue counts like any other process, without a listin
   const counts = { waiting: 3096, running: 1, delayed: 2, dead: 1 }
   t.deepEqual([await worker.counts(), await queue.counts()], [counts, counts])
   t.true(bytes < 3000, `${bytes} bytes`)
+})
+
+test('a call that times out while this process loads a long queue says so', async (t) => {
+  const { other } = await simulated(t, { size: 1 })
+  const queue = new Queue(other, '/jobs')
+  await Promise.all(Array.from({ length: 3000 }, (_, at) => queue.put('', { id: `${at}` })))
+  // Each slice of a load now takes a second.
+  const { clock } = other
+  clock.afterTurn = (run) => void clock.setTimer(1000, run)
+  const options = { timeout: 2500 }
+  const calls = [
+    queue.counts(options),
+    queue.get('1', options),
+    queue.cancel('2', options),
+    queue.list('waiting', options).next(),
+    queue.clear('delayed', options),
+  ]
+  for (const error of await Promise.all(calls.map(reasonOf)))
+    t.regex(String(error), /^TimeoutError: a call to \/jobs .* for this process to load the queue/)
+  t.like(await queue.counts({ timeout: 60_000 }), { waiting: 3000 })
 })
