@@ -140,7 +140,7 @@ async function joinRunningService(
 }
 
 function noLeader(dir: string, { timeout }: WaitOptions): Failure {
-  const message = `no leader in ${dir} has opened a session within ${timeout} ms, so nothing was changed (vivarium status --dir shows what the replicas wait for)`
+  const message = `no leader in ${dir} has opened a session within ${timeout} ms, so nothing was changed (vivarium status --dir shows what the replicas wait for; if they have a leader, this command may be loading a large state, and needs a longer --timeout)`
   return new Failure(EXIT.unreachable, 'CONNECTION_LOSS', message)
 }
 

@@ -55,6 +55,7 @@ test('a command that must write gives up if the directory has no leader', async 
   const { code, stderr } = await vivarium(['member', 'size', '1', '--dir', dir, ...NOTED])
   t.is(code, 3)
   t.regex(stderr, /no leader .* within 3000 ms, so nothing was changed/)
+  t.regex(stderr, /if they have a leader, .* a large state.* longer --timeout/)
 })
 
 test('a server gives up at its timeout, and names the members that it lacks', async (t) => {
