@@ -60,6 +60,10 @@ const RUNS = {
     '100,000 jobs fail through a deployment and a kill, and then arrive',
     'system/night/run.js',
   ],
+  million: [
+    'a million jobs or keys go through a reload, a kill, a backup and a restore',
+    'system/million/run.js',
+  ],
   'filled-stores': [
     'opens the stores that each release has filled',
     'system/releases/filled-stores-run.js',

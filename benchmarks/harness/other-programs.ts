@@ -7,7 +7,7 @@ const TICK_MS = 10
 const KERNEL_THREAD_FLAG = 0x20_0000
 
 /** Includes the children that have ended. Kernel threads do not count: they write our files. */
-function cpuMsOf(pid: string): number {
+export function cpuMsOf(pid: string): number {
   let stat: string
   try {
     stat = readFileSync(`/proc/${pid}/stat`, 'latin1')
