@@ -58,17 +58,24 @@ function version(): ExitCode {
   return EXIT.ok
 }
 
-// EPIPE is expected: in `vivarium ls | head`, the reader closes the pipe early.
-process.stdout.on('error', (error: NodeJS.ErrnoException) => {
-  process.exit(error.code === 'EPIPE' ? EXIT.ok : EXIT.refused)
-})
-
 const args = process.argv.slice(2)
-try {
-  process.exitCode = await main(args)
-} catch (error) {
+
+/** Prints the error, and returns its exit code. */
+function report(error: unknown): number {
   const failure = failureOf(error)
   const options = args.includes('--') ? args.slice(0, args.indexOf('--')) : args
   new Output(options.includes('--json')).failure(failure)
-  process.exitCode = failure.exitCode
+  return failure.exitCode
+}
+
+// EPIPE is expected: in `vivarium ls | head`, the reader closes the pipe early.
+process.stdout.on('error', (error: NodeJS.ErrnoException) => {
+  if (error.code !== 'EPIPE') report(error)
+  process.exit(error.code === 'EPIPE' ? EXIT.ok : EXIT.refused)
+})
+
+try {
+  process.exitCode = await main(args)
+} catch (error) {
+  process.exitCode = report(error)
 }

@@ -18,6 +18,22 @@ function escapeUnsafe(text: string): string {
   return text.replaceAll(UNSAFE, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)
 }
 
+/** The results that wait for a slow reader are joined in groups of this many. */
+const HELD_MAX = 1000
+const held: Uint8Array[] = []
+
+/** Node.js sends all waiting writes at once, which fails in Node 26 if there are more than 2²⁰. */
+function print(data: string | Uint8Array): void {
+  if (!process.stdout.writableNeedDrain) return void process.stdout.write(data)
+  if (held.push(Buffer.from(data)) === 1) process.stdout.on('drain', printHeld)
+  if (held.length === HELD_MAX) printHeld()
+}
+
+function printHeld(): void {
+  process.stdout.off('drain', printHeld)
+  process.stdout.write(Buffer.concat(held.splice(0)))
+}
+
 export class Output {
   readonly isJson: boolean
   #hasProgress = false
@@ -34,11 +50,11 @@ export class Output {
     this.endProgress()
     const exact = this.isJson ? `${JSON.stringify(value)}\n` : text()
     // Files and pipes get the exact bytes.
-    process.stdout.write(process.stdout.isTTY ? escapeUnsafe(Buffer.from(exact).toString()) : exact)
+    print(process.stdout.isTTY ? escapeUnsafe(Buffer.from(exact).toString()) : exact)
   }
 
   clearScreen(): void {
-    process.stdout.write('\u001b[H\u001b[J')
+    print('\u001b[H\u001b[J')
   }
 
   /** Shows a progress line if standard error is a terminal. The next output replaces it. */
