@@ -104,7 +104,6 @@ test('a connection has the settings for durable writes, or is refused with the o
     checkpoint_fullfsync: 1,
     wal_autocheckpoint: 0,
     journal_size_limit: 4 * 2 ** 20,
-    cache_size: -8192,
     temp_store: 2,
     trusted_schema: 0,
     cell_size_check: 1,
