@@ -1,7 +1,7 @@
 /** The rows in which a session keeps its outcomes behave like a queue of the objects. */
 import test from 'ava'
 import { Random } from '../../../lib/core/base/random.js'
-import type { Outcome, OutcomeResult } from '../../../lib/core/protocol/request.js'
+import type { OperationResult, Outcome, OutcomeResult } from '../../../lib/core/protocol/request.js'
 import { KeptOutcomes } from '../../../lib/core/tree/kept-outcomes.js'
 import type { KeptOutcome } from '../../../lib/core/tree/record.js'
 
@@ -20,12 +20,21 @@ function outcomeOf(random: Random, cxid: number): Outcome {
     dataLength: random.integer(1000),
     numChildren: random.integer(1000),
   }
+  const parts = Array.from({ length: random.integer(5) }, (_, at) =>
+    random.pick<OperationResult>([
+      { kind: 'delete' },
+      { kind: 'check' },
+      { kind: 'error', code: 'OK', errno: 0 },
+      { kind: 'setData', stat: { ...stat, version: at } },
+      { kind: 'create', path: `/${cxid}/${at}`, stat: { ...stat, dataLength: at } },
+    ]),
+  )
   const results: OutcomeResult[] = [
     { kind: 'none' },
     { kind: 'setData', stat },
     { kind: 'create', path: `/${cxid}`, stat },
     { kind: 'setAcl', stat },
-    { kind: 'multi', results: [{ kind: 'delete' }] },
+    { kind: 'multi', results: parts },
   ]
   if (random.chance(0.1)) return { kind: 'error', zxid: large(), code: 'NO_NODE' }
   return { kind: 'ok', zxid: large(), result: random.pick(results) }
