@@ -15,14 +15,14 @@ export const MAPPED_SLAB_BYTES: number = 256 * 1024
 export const MAPPED_TXN_BYTES_MAX: number = MAPPED_SLAB_BYTES / 8
 /**
  * V8 does not count mapped slabs, however many are garbage. So it is asked for a full collection
- * after this many bytes.
+ * when the log is trimmed, if this many bytes were mapped since the last such request.
  */
-export const UNCOUNTED_BYTES: number = 32 * 1024 * 1024
+export const UNCOUNTED_BYTES: number = 4 * 1024 * 1024
 /**
  * If no full collection has finished after this many bytes, ordinary slabs are used instead. V8
  * counts those.
  */
-export const UNCOUNTED_BYTES_MAX: number = 2 * UNCOUNTED_BYTES
+export const UNCOUNTED_BYTES_MAX: number = 64 * 1024 * 1024
 /**
  * If the tree has more data than this, all slabs are ordinary: the limit on the state leaves no
  * memory for uncounted garbage.
@@ -52,6 +52,8 @@ export class LogSlabs {
   #usedBytes = 0
   /** The bytes that were mapped since the last full collection. */
   #uncountedBytes = 0
+  /** The value of `everMappedBytes` at the last request for a collection. */
+  #askedAtBytes = mappedBytes
   /** Detects full collections: only they finalize an object of this registry. */
   readonly #collections = new FinalizationRegistry<undefined>(() => (this.#uncountedBytes = 0))
 
@@ -65,6 +67,13 @@ export class LogSlabs {
     return make(this.#mapped, at, at + length)
   }
 
+  /** Call it when the log has dropped its oldest txns. */
+  onTrim(): void {
+    if (mappedBytes - this.#askedAtBytes < UNCOUNTED_BYTES) return
+    this.#askedAtBytes = mappedBytes
+    this.askForCollection?.()
+  }
+
   /** @returns false if a txn of this length must not be in a mapped slab. */
   #reserve(length: number): boolean {
     if (length > MAPPED_TXN_BYTES_MAX || this.treeDataBytes > TREE_DATA_BYTES_MAX) return false
@@ -73,7 +82,6 @@ export class LogSlabs {
     if (this.#uncountedBytes === 0) this.#collections.register({}, undefined)
     this.#uncountedBytes += MAPPED_SLAB_BYTES
     mappedBytes += MAPPED_SLAB_BYTES
-    if (this.#uncountedBytes === UNCOUNTED_BYTES) this.askForCollection?.()
     const buffer = new SharedArrayBuffer(MAPPED_SLAB_BYTES, { maxByteLength: MAPPED_SLAB_BYTES })
     // A view without a length would follow the buffer's growth, and be slow.
     this.#mapped = new Uint8Array(buffer, 0, MAPPED_SLAB_BYTES)

@@ -9,7 +9,6 @@ import type { Txn } from '../../../lib/core/tree/txn.js'
 import { OWN_HEAP } from '../../../lib/shell/thread/idle-collection.js'
 import {
   LogSlabs,
-  MAPPED_SLAB_BYTES,
   MAPPED_TXN_BYTES_MAX,
   TREE_DATA_BYTES_MAX,
   UNCOUNTED_BYTES,
@@ -71,14 +70,18 @@ test.serial('an idle thread sees mapped slabs as growth, until it has collected'
   t.true(OWN_HEAP.heldBytes() - before < UNCOUNTED_BYTES_MAX / 2)
 })
 
-test('the log asks for one collection before it falls back to ordinary slabs', (t) => {
+test('a trim asks for a collection only if enough was mapped since the last one', (t) => {
   const slabs = new LogSlabs()
-  const asked: number[] = []
-  let bytes = 0
+  let asked = 0
   slabs.treeDataBytes = 0
-  slabs.askForCollection = () => asked.push(bytes)
-  while (bytes <= UNCOUNTED_BYTES_MAX && isMapped(copyIn(slabs))) bytes += LARGEST.length
-  t.deepEqual(asked, [UNCOUNTED_BYTES - MAPPED_SLAB_BYTES])
+  slabs.askForCollection = () => asked++
+  for (let bytes = 0; bytes < UNCOUNTED_BYTES; bytes += LARGEST.length) copyIn(slabs)
+  t.is(asked, 0)
+  slabs.onTrim()
+  t.is(asked, 1)
+  copyIn(slabs)
+  slabs.onTrim()
+  t.is(asked, 1)
 })
 
 test('only a limited amount is mapped between two full collections', async (t) => {
