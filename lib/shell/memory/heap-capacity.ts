@@ -2,6 +2,7 @@
 import { totalmem } from 'node:os'
 import { getHeapStatistics } from 'node:v8'
 import { resourceLimits } from 'node:worker_threads'
+import type { ResourceLimits } from 'node:worker_threads'
 
 const MIB = 1024 * 1024
 /**
@@ -18,6 +19,16 @@ const YOUNG_SHARE_MAX = 0.25
 /** No version of V8 chooses a larger young generation by itself. */
 const YOUNG_MIB_MAX = 288
 const FLAGS_VARIABLE = 'VIVARIUM_NODE_FLAGS'
+
+export const IS_NODE: boolean = !('bun' in process.versions) && !('deno' in process.versions)
+
+/**
+ * The limits of the library's own threads. A young generation of semi-spaces of 4 MiB holds several
+ * batches of txns. V8's default is up to 16 times as large, and smaller ones cost processor time.
+ */
+export const THREAD_LIMITS: ResourceLimits = IS_NODE
+  ? { maxYoungGenerationSizeMb: SEMI_SPACES * 4 }
+  : {}
 
 /** The bytes of this thread's heap that the state and the watches can take. */
 export function heapCapacityBytes(): number {

@@ -10,6 +10,7 @@ import { performance } from 'node:perf_hooks'
 import { getHeapStatistics } from 'node:v8'
 import { setInterval } from '../time/real-time.js'
 import { askForCollection } from '../memory/collection-hint.js'
+import { IS_NODE } from '../memory/heap-capacity.js'
 import { everMappedBytes } from '../wire/log-slabs.js'
 import { collectLogWith } from '../wire/txn.js'
 
@@ -39,9 +40,6 @@ const GROWTH_SHARE_MIN = 0.1
 export const STOPPED_HEAP_BYTES_MAX: number = 64 * MIB
 /** After such a pause, the thread runs this many times as long before the next one. */
 const REST_FACTOR = 50
-
-/** Other runtimes cannot tell whether a thread is idle. */
-const IS_NODE = process.versions['bun'] === undefined && process.versions['deno'] === undefined
 
 /** The heap of one thread. */
 export interface Heap {
@@ -138,6 +136,7 @@ export const OWN_HEAP: Heap = {
 
 /** Starts the collections in the replica's thread. They end with that thread. */
 export function collectWhenIdle(): void {
+  // Other runtimes cannot tell whether a thread is idle.
   if (!IS_NODE) return
   collectLogWith(askForCollection)
   const collection = new ReplicaCollection(OWN_HEAP, () => performance.now())
