@@ -3,6 +3,7 @@
  * such as `error`. If a listener throws, the other listeners and the library are not affected. Each
  * listener runs in the `AsyncLocalStorage` context in which it was added.
  */
+import { TransientMap, TransientSet } from '../../core/base/transient.js'
 import { badArguments, checkListener, describe } from './arguments.js'
 import { CallerContext } from './caller-context.js'
 import { microtask } from './microtask.js'
@@ -31,8 +32,8 @@ interface Registration {
  * a listener.
  */
 interface Registrations {
-  readonly inOrder: Set<Registration>
-  readonly byListener: Map<Listener, Registration[]>
+  readonly inOrder: TransientSet<Registration>
+  readonly byListener: TransientMap<Listener, Registration[]>
 }
 
 export class Listeners<Events extends Record<keyof Events, Listener>> {
@@ -52,8 +53,8 @@ export class Listeners<Events extends Record<keyof Events, Listener>> {
   ): void {
     checkListener(listener)
     const registrations: Registrations = this.#of(name) ?? {
-      inOrder: new Set(),
-      byListener: new Map(),
+      inOrder: new TransientSet(),
+      byListener: new TransientMap(),
     }
     this.#events.set(name, registrations)
     const { inOrder, byListener } = registrations
@@ -117,7 +118,7 @@ export class Listeners<Events extends Record<keyof Events, Listener>> {
   }
 
   #emit(name: keyof Events & string, call: (registration: Registration) => void): boolean {
-    const registered = [...(this.#of(name)?.inOrder ?? [])]
+    const registered = this.#of(name)?.inOrder.copyKeys() ?? []
     for (const registration of registered) {
       if (registration.once) this.#drop(name, registration)
       try {

@@ -76,6 +76,16 @@ test('the size of the young generation does not change the limit of a replica', 
   t.is(small, await limitWith(['--max-semi-space-size=16']))
 })
 
+test('a replica’s thread has a small young generation, and the old one of the application', async (t) => {
+  const program = `
+    const { join } = await import(new URL('../../index.js', url))
+    const zk = await join({ dir: ${JSON.stringify(temporaryDirectory(t))} })
+    const report = process.report.getReport().workers[0]
+    console.log(report.javascriptHeap.memoryLimit)
+    await zk.close()`
+  t.is((await printedBy('memory/heap-capacity', program, { flags: [HEAP] })) / MIB, 256 + 12)
+})
+
 test('a freed buffer gives its memory back without a garbage collection', async (t) => {
   const program = `
     const buffer = new Uint8Array(${64 * MIB}).fill(1).buffer
@@ -135,3 +145,25 @@ for (const [name, file, copier] of [
     t.true((await printedBy(file, program, { flags: ['--expose-gc'] })) > 24 * MIB)
   })
 }
+
+test('the entries of a transient set die young, where those of a Set are promoted', async (t) => {
+  const promotedBy = (collection: string): Promise<number> => {
+    const program = `
+      const { getHeapSpaceStatistics } = await import('node:v8')
+      const oldBytes = () =>
+        getHeapSpaceStatistics().find((space) => space.space_name === 'old_space').space_used_size
+      const set = new ${collection}()
+      const churn = (count) => {
+        for (let n = 0; n < count; n++) set.add(new Array(100).fill(n)), set.delete([...set].at(-8))
+      }
+      churn(100)
+      gc(), gc()
+      const before = oldBytes()
+      churn(20_000)
+      console.log(oldBytes() - before)`
+    const flags = ['--expose-gc', '--max-semi-space-size=1', '--initial-old-space-size=100']
+    return printedBy('../core/base/transient', program, { flags })
+  }
+  t.true((await promotedBy('Set')) > 4 * MIB)
+  t.true((await promotedBy('lib.TransientSet')) < MIB)
+})

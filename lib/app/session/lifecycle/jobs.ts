@@ -2,6 +2,7 @@
  * Tracks the running work that `Session.drain` waits for, such as a queue's job or a held lock.
  * Recipes register it here.
  */
+import { TransientSet } from '../../../core/base/transient.js'
 import { supervision } from './supervision.js'
 
 export interface Job {
@@ -43,7 +44,7 @@ export class Jobs {
    */
   owner: object | undefined
   readonly #parent: Jobs | undefined
-  readonly #running = new Set<Job>()
+  readonly #running = new TransientSet<Job>()
   readonly #onIdle: (() => void)[] = []
   readonly #onEnd = new Set<(job: Job) => void>()
   readonly #onShutdown = new Set<() => void>()

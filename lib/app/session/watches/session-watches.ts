@@ -7,6 +7,7 @@
  * A session has one `SessionWatches`, and each of its namespaces has another, which reports the
  * events with the paths of the namespace. All of these objects end with the session.
  */
+import { TransientMap } from '../../../core/base/transient.js'
 import { PERMS } from '../../../core/protocol/acl.js'
 import type { Identity } from '../../../core/protocol/acl.js'
 import type { WatchEvent, WatchEventType, WatchKind } from '../../../core/protocol/watch-event.js'
@@ -154,7 +155,7 @@ export class SessionWatches {
   /** The watcher for `watch: true`: it emits the session's 'watch' event. */
   readonly #default: Watcher
   /** The watcher of each listener, kept while the listener has a watch. */
-  readonly #watchers = new Map<WatchListener, OwnWatcher>()
+  readonly #watchers = new TransientMap<WatchListener, OwnWatcher>()
   readonly #iterators = new Map<Watcher, WatchIterator>()
 
   constructor(table: WatchTable<Watcher>, owner: WatchOwner, shared?: SharedState) {

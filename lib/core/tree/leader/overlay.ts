@@ -6,6 +6,7 @@
  */
 import { assert } from '../../base/assert.js'
 import { Fifo } from '../../base/fifo.js'
+import { TransientMap } from '../../base/transient.js'
 import { OPEN_ACL } from '../../protocol/acl.js'
 import type { Acl } from '../../protocol/acl.js'
 import type { SessionId, SessionOrigin } from '../../protocol/request.js'
@@ -25,13 +26,6 @@ import type { Usage } from '../quotas.js'
 import type { Positioned, Tree } from '../tree.js'
 import type { Digest } from '../txn.js'
 import type { Znode } from '../znode.js'
-
-/**
- * The map of znodes is copied after this many pruned changes, and this many more for each entry
- * that must be copied.
- */
-const RENEWAL_CHANGES_MIN = 256
-const RENEWAL_FACTOR = 4
 
 /** A path that a proposed txn changed. */
 interface ProposedZnode {
@@ -68,9 +62,7 @@ export class Overlay implements Store {
   readonly proposedSize: ProposedSize
   /** Above 0 if the state's limit has refused a write since `begin`. */
   missingBytes = 0
-  #znodes: Map<string, ProposedZnode> = new Map()
-  /** The number of changes that `prune` has dropped since `#znodes` was made. */
-  #pruned = 0
+  readonly #znodes = new TransientMap<string, ProposedZnode>()
   readonly #sessions: Map<SessionId, OverlaySession> = new Map()
   readonly #origins: Map<string, OverlaySession> = new Map()
   readonly #members: Map<number, { readonly member?: MemberRecord; readonly zxid: Zxid }> =
@@ -89,7 +81,7 @@ export class Overlay implements Store {
    * Lets a rollback restore `#ephemeralBytes`. For each entry that changed since the savepoint, it
    * has the old value, or `undefined` if the entry did not exist.
    */
-  readonly #savepointBytes: Map<SessionId, number | undefined> = new Map()
+  readonly #savepointBytes = new TransientMap<SessionId, number | undefined>()
   #lastZxid: Zxid
   /** zxid of the txn being applied; 0 if there is none. */
   #zxid: Zxid = 0
@@ -174,7 +166,7 @@ export class Overlay implements Store {
     this.#undo = undefined
     this.digest = this.#digestBefore
     this.quotas.rollbackToSavepoint()
-    for (const [owner, bytes] of this.#savepointBytes) {
+    for (const [owner, bytes] of this.#savepointBytes.entries()) {
       if (bytes === undefined) this.#ephemeralBytes.delete(owner)
       else this.#ephemeralBytes.set(owner, bytes)
     }
@@ -200,24 +192,12 @@ export class Overlay implements Store {
           this.#znodes.delete(item)
           proposed.znode?.free()
         }
-        this.#pruned += 1
       } else if (item.zxid <= applied) this.#dropSession(item)
       else item.prune(applied, this.#isProposed)
     }
     for (const [replica, { zxid }] of this.#members) {
       if (zxid <= applied) this.#members.delete(replica)
     }
-    this.#renewZnodes()
-  }
-
-  /**
-   * Keeps the `Map` in V8's young generation. An old one leaves its outgrown tables in the old
-   * generation, and they keep their znodes until a full collection.
-   */
-  #renewZnodes(): void {
-    if (this.#pruned < RENEWAL_CHANGES_MIN + RENEWAL_FACTOR * this.#znodes.size) return
-    this.#znodes = new Map(this.#znodes)
-    this.#pruned = 0
   }
 
   readonly #isProposed = (path: string): boolean => this.#znodes.has(path)
@@ -307,7 +287,7 @@ export class Overlay implements Store {
    */
   readonly #usageOf = (root: string): Usage => {
     let { count, bytes } = countUsage(this.tree, root)
-    for (const [path, { znode }] of this.#znodes) {
+    for (const [path, { znode }] of this.#znodes.entries()) {
       if (path !== root && !path.startsWith(`${root}/`)) continue
       const committed = this.tree.get(path)
       count += (znode === undefined ? 0 : 1) - (committed === undefined ? 0 : 1)

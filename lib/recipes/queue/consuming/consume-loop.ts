@@ -10,6 +10,7 @@
  */
 // oxlint-disable max-lines -- one state machine
 import { codeOf } from '../../../core/base/kind.js'
+import { TransientSet } from '../../../core/base/transient.js'
 import { onAbort, throwIfAborted } from '../../../app/api/abort.js'
 import type { CallerContext } from '../../../app/api/caller-context.js'
 import { microtask } from '../../../app/api/microtask.js'
@@ -125,7 +126,7 @@ export class ConsumeLoop {
   #writes: Part[] = []
   #leaving: IndexEntry[] = []
   #ended = 0
-  readonly #unanswered = new Set<Part>()
+  readonly #unanswered = new TransientSet<Part>()
   #isSendDue = false
   /** The number of lock requests in flight. */
   #batches = 0

@@ -12,6 +12,7 @@
  */
 import { assert } from '../../../core/base/assert.js'
 import { SlotHeap } from '../../../core/base/slot-heap.js'
+import { TransientSet } from '../../../core/base/transient.js'
 import { checkSameZnode, op } from '../../../app/api/op.js'
 import { INTERRUPTED, SESSION_ENDED, ignore, ignoring } from '../../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
@@ -51,7 +52,7 @@ export class MarkerIndex {
    */
   readonly #waitQueues = new Map<string, Marker | SlotHeap<Marker>>()
   /** The markers that lack their item, or that an item names but whose znode is missing. */
-  readonly #unmatched = new Set<Marker>()
+  readonly #unmatched = new TransientSet<Marker>()
   #isRepairing = false
 
   /**

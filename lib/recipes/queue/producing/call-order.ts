@@ -17,6 +17,7 @@
  * previous one has been answered.
  */
 import { codeOf } from '../../../core/base/kind.js'
+import { TransientMap } from '../../../core/base/transient.js'
 import { onAbort, throwIfAborted } from '../../../app/api/abort.js'
 import { Deferred } from '../../../app/api/deferred.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
@@ -61,7 +62,7 @@ const BLOCKED = ''
 
 /** The last link of each list, while a queue has unsettled calls. */
 class CallLists {
-  readonly last = new Map<string, Link>()
+  readonly last = new TransientMap<string, Link>()
   readonly forget: () => void
 
   constructor(forget: () => void) {
