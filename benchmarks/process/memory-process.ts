@@ -6,16 +6,20 @@ import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
+import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import type * as Library from '../../lib/index.js'
 
 export const WRITES = 200_000
 export const ZNODES = 100_000
 export const JOBS = 50_000
+/** Each busy process puts this many jobs in a round, and this many results are kept. */
+const ROUND_JOBS = 1000
 const KEYS = 100
 const OUTSTANDING = 1000
 
-type Task = 'write' | 'fill' | 'put' | 'putWithKeys' | 'sync' | 'resident' | 'most'
+type Load = 'write' | 'fill' | 'put' | 'putWithKeys' | 'putRound' | 'drain'
+type Task = Load | 'sync' | 'resident' | 'most'
 type Message = Task | { readonly checkout: string; readonly dir: string }
 
 /** Each answer is a number of bytes above those of the process before it has loaded the library. */
@@ -52,6 +56,9 @@ function serve(): void {
   const bareBytes = process.memoryUsage.rss()
   let library: typeof Library
   let zk: Library.Session
+  let shared: Library.Shared | undefined
+  const openQueue = async (): Promise<Library.SharedQueue<string>> =>
+    (shared ??= await library.open({ session: zk, timeout: Infinity })).queue('jobs')
   const run = async (message: Message): Promise<number> => {
     if (typeof message === 'object') {
       const entry = pathToFileURL(`${message.checkout}/dist/module/index.js`)
@@ -66,10 +73,18 @@ function serve(): void {
       await zk.create('/many')
       await repeat(ZNODES, (number) => zk.create(`/many/${number}`, data))
     } else if (message === 'put' || message === 'putWithKeys') {
-      const queue = (await library.open({ session: zk, timeout: Infinity })).queue('jobs')
+      const queue = await openQueue()
       await repeat(JOBS, () =>
         queue.put('x'.repeat(98), message === 'put' ? {} : { id: randomUUID(), key: randomUUID() }),
       )
+    } else if (message === 'putRound') {
+      const queue = await openQueue()
+      await repeat(ROUND_JOBS, () => queue.put('x'.repeat(98), { id: randomUUID() }))
+    } else if (message === 'drain') {
+      const queue = await openQueue()
+      const worker = queue.work(() => {}, { concurrency: 10, keepCompleted: { count: ROUND_JOBS } })
+      while ((await queue.counts()).waiting > 0) await delay(100)
+      await worker.stop()
     } else if (message === 'sync') await zk.sync()
     return message === 'most' ? process.resourceUsage().maxRSS * 1024 : process.memoryUsage.rss()
   }

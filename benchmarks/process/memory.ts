@@ -1,5 +1,6 @@
 /**
- * The resident memory of a process after `join`, after bursts of writes, and for waiting jobs.
+ * The resident memory of a process after `join`, after bursts of writes, for waiting jobs, and as a
+ * busy worker.
  *
  *   node dist/benchmarks/process/memory.js [--checkout <a built checkout>]
  *
@@ -16,6 +17,7 @@ import { JOBS, MeasuredProcess, WRITES, ZNODES } from './memory-process.js'
 import { machineLine, printTable } from '../harness/report.js'
 
 const IDLE_MS = 20_000
+const BUSY_ROUNDS = 30
 const MIB = 1024 * 1024
 const ROWS = [
   ['after join', '25'],
@@ -45,22 +47,46 @@ async function measure(checkout: string): Promise<number[][]> {
   }
 }
 
-/** Returns the bytes by which a waiting job grows three processes together. */
-async function measureJob(checkout: string, task: 'put' | 'putWithKeys'): Promise<number> {
+/** @param use Gets three processes in one directory, and their bytes together after `join`. */
+async function withThree(
+  checkout: string,
+  use: (all: readonly MeasuredProcess[], joinedBytes: number) => Promise<number>,
+): Promise<number> {
   const dir = await mkdtemp(join(tmpdir(), 'vivarium-bench-'))
   const all = [new MeasuredProcess(), new MeasuredProcess(), new MeasuredProcess()]
   try {
     let bytes = 0
-    for (const one of all) bytes -= await one.join(checkout, dir)
+    for (const one of all) bytes += await one.join(checkout, dir)
+    return await use(all, bytes)
+  } finally {
+    await Promise.all(all.map((one) => one.end()))
+    await rm(dir, { recursive: true, force: true })
+  }
+}
+
+/** Returns the bytes by which a waiting job grows three processes together. */
+function measureJob(checkout: string, task: 'put' | 'putWithKeys'): Promise<number> {
+  return withThree(checkout, async (all, joinedBytes) => {
+    let bytes = -joinedBytes
     await all[0]!.ask(task)
     await Promise.all(all.map((one) => one.ask('sync')))
     await delay(IDLE_MS)
     for (const one of all) bytes += await one.ask('resident')
     return bytes / JOBS
-  } finally {
-    await Promise.all(all.map((one) => one.end()))
-    await rm(dir, { recursive: true, force: true })
-  }
+  })
+}
+
+/** Returns the mean bytes of three workers that fill and drain a queue, once they are warm. */
+function measureBusy(checkout: string): Promise<number> {
+  return withThree(checkout, async (all) => {
+    const samples: number[] = []
+    for (let round = 0; round < BUSY_ROUNDS; round++) {
+      await Promise.all(all.map((one) => one.ask('putRound')))
+      const bytes = await Promise.all(all.map((one) => one.ask('drain')))
+      if (round >= BUSY_ROUNDS / 2) samples.push(...bytes)
+    }
+    return samples.reduce((sum, bytes) => sum + bytes) / samples.length
+  })
 }
 
 const { values } = parseArgs({ options: { checkout: { type: 'string' } } })
@@ -90,3 +116,7 @@ for (const [name, checkout] of checkouts) {
   const keyed = (await measureJob(checkout, 'putWithKeys')) / 1000
   console.log(`${name}${plain.toFixed(1)}, and ${keyed.toFixed(1)} with an id and a key`)
 }
+
+console.log('\nResident MiB of a busy worker, whose jobs have ids and kept results.\n')
+for (const [name, checkout] of checkouts)
+  console.log(`${name}${((await measureBusy(checkout)) / MIB).toFixed(0)}`)

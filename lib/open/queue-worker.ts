@@ -139,11 +139,11 @@ export class WorkerEvents<T> implements AttemptListener {
   }
 
   onCompleted(item: Item): void {
+    const known = this.#runs.get(item)
+    // Only a full collection would free the value of an entry that stays.
+    this.#runs.delete(item)
     if (!this.#listeners.has('completed')) return
-    const run = this.#runs.get(item) ?? {
-      value: this.#valueOf(item.place.stored)!,
-      result: undefined,
-    }
+    const run = known ?? { value: this.#valueOf(item.place.stored)!, result: undefined }
     const event = { ...fieldsOf(item), ...run }
     this.#listeners.emitEach('completed', (listener) => this.#call(() => listener(event)))
   }
