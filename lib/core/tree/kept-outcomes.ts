@@ -1,149 +1,218 @@
 /**
  * The outcomes that one session keeps until its View confirms them, oldest first.
  *
- * Every tree keeps an outcome for each request in flight. As objects, a result and its stat are
- * eleven allocations that survive the collections of the young generation. V8 then allocates all
- * later ones in the old generation. So the common outcomes are stored as numbers.
+ * Every tree keeps an outcome for each request in flight. As objects, an outcome and its stat are
+ * eleven allocations that survive the collections of the young generation, after which V8 makes all
+ * later ones in the old generation. So the common outcomes are stored as rows of numbers in one
+ * array, and the results of a multi as numbers in an array of their own.
  */
-import { Fifo } from '../base/fifo.js'
-import { NumberRing } from '../base/number-ring.js'
 import type { OperationResult, Outcome, OutcomeResult } from '../protocol/request.js'
 import type { Stat } from '../protocol/stat.js'
 import type { KeptOutcome } from './record.js'
 import type { Digest } from './txn.js'
 
-// The columns of an outcome's row.
+// The columns of a row.
 const CXID = 0
 const HASH = 1
 const ZXID = 2
-/** How many of `#numbers` and `#objects` belong to the outcome. */
-const NUMBERS = 3
-const OBJECTS = 4
-const COLUMNS = 5
+/** The index of the result's kind in `KINDS`, or −1 if the outcome is in `#objects`. */
+const KIND = 3
+const STAT = 4
+const STAT_FIELDS = 11
+const COLUMNS = STAT + STAT_FIELDS
 
-type Result = OutcomeResult | OperationResult
+const KINDS: readonly OutcomeResult['kind'][] = ['none', 'setData', 'create']
+const OPERATIONS = ['delete', 'check', 'setData', 'create'] as const
+/** A ring is halved after this many pushes in a row that left three quarters of it empty. */
+const SPARSE_PUSHES_MAX = 1024
 
-const KINDS = ['setData', 'create', 'delete', 'check', 'multi', 'none'] as const
+type Kept = string | PackedResults | Outcome | undefined
 
 export class KeptOutcomes {
-  readonly #rows = new NumberRing()
-  /**
-   * For each result, the index of its kind in `KINDS`, or −1 if it is in `#objects`. Then its stat,
-   * or the length and the results of a multi.
-   */
-  readonly #numbers = new NumberRing()
-  /** The paths of creates, the rare results, and the outcomes that are errors. */
-  readonly #objects = new Fifo<string | Result | Outcome>()
+  /** A ring of rows. Its capacity is 0 or a power of two. */
+  #rows: number[] = []
+  /** For each row: the path of a create, the results of a multi, or any other outcome. */
+  #objects: Kept[] = []
+  #first = 0
+  #length = 0
+  #sparsePushes = 0
 
   get length(): number {
-    return this.#rows.length / COLUMNS
+    return this.#length
   }
 
   /** @param index 0 is the oldest outcome. It must be below `length`. */
   cxidAt(index: number): number {
-    return this.#rows.at(index * COLUMNS + CXID)
+    return this.#rows[this.#slotOf(index) * COLUMNS + CXID]!
   }
 
   hashAt(index: number): Digest {
-    return this.#rows.at(index * COLUMNS + HASH)
+    return this.#rows[this.#slotOf(index) * COLUMNS + HASH]!
   }
 
   push(cxid: number, hash: Digest, outcome: Outcome): void {
-    const numbersBefore = this.#numbers.length
-    const objectsBefore = this.#objects.length
-    if (outcome.kind === 'ok') this.#write(outcome.result)
-    else this.#objects.push(outcome)
+    this.#fit()
+    const slot = this.#slotOf(this.#length++)
     const rows = this.#rows
-    rows.push(cxid)
-    rows.push(hash)
-    rows.push(outcome.zxid)
-    rows.push(this.#numbers.length - numbersBefore)
-    rows.push(this.#objects.length - objectsBefore)
+    const at = slot * COLUMNS
+    const result = outcome.kind === 'ok' ? outcome.result : undefined
+    rows[at + CXID] = cxid
+    rows[at + HASH] = hash
+    rows[at + ZXID] = outcome.zxid
+    rows[at + KIND] = result === undefined ? -1 : KINDS.indexOf(result.kind)
+    if (result?.kind === 'none') return
+    if (result?.kind === 'setData' || result?.kind === 'create') {
+      writeStat(rows, at + STAT, result.stat)
+      if (result.kind === 'create') this.#objects[slot] = result.path
+    } else this.#objects[slot] = (result?.kind === 'multi' && pack(result.results)) || outcome
   }
 
   /** Drops the oldest outcome. There must be one. */
   shift(): void {
-    this.#numbers.drop(Math.trunc(this.#rows.at(NUMBERS)))
-    for (let left = this.#rows.at(OBJECTS); left > 0; left--) this.#objects.shift()
-    this.#rows.drop(COLUMNS)
+    this.#objects[this.#first] = undefined
+    this.#first = this.#slotOf(1)
+    this.#length -= 1
   }
 
   toArray(): KeptOutcome[] {
-    let [numberAt, objectAt] = [0, 0]
-    const from: Source = {
-      number: () => this.#numbers.at(numberAt++),
-      object: () => this.#objects.at(objectAt++),
+    const kept: KeptOutcome[] = []
+    for (let index = 0; index < this.#length; index++) {
+      const outcome = this.#outcomeIn(this.#slotOf(index))
+      kept.push({ cxid: Math.trunc(this.cxidAt(index)), outcome })
     }
-    return Array.from({ length: this.length }, (_, index) => {
-      const zxid = this.#rows.at(index * COLUMNS + ZXID)
-      const outcome: Outcome =
-        this.#rows.at(index * COLUMNS + NUMBERS) === 0
-          ? (from.object() as Outcome)
-          : { kind: 'ok', zxid, result: readResult(from) as OutcomeResult }
-      return { cxid: Math.trunc(this.cxidAt(index)), outcome }
-    })
+    return kept
   }
 
-  #write(result: Result): void {
-    const numbers = this.#numbers
-    const index = (KINDS as readonly string[]).indexOf(result.kind)
-    numbers.push(index)
-    if (index < 0) this.#objects.push(result)
-    if (result.kind === 'create') this.#objects.push(result.path)
-    if (result.kind === 'create' || result.kind === 'setData') writeStat(numbers, result.stat)
-    else if (result.kind === 'multi') {
-      numbers.push(result.results.length)
-      for (const each of result.results) this.#write(each)
+  #outcomeIn(slot: number): Outcome {
+    const object = this.#objects[slot]
+    const rows = this.#rows
+    const at = slot * COLUMNS
+    const zxid = rows[at + ZXID]!
+    if (object instanceof PackedResults)
+      return { kind: 'ok', zxid, result: { kind: 'multi', results: object.unpack() } }
+    if (typeof object === 'object') return object
+    if (KINDS[rows[at + KIND]!] === 'none') return { kind: 'ok', zxid, result: { kind: 'none' } }
+    const stat = readStat(rows, at + STAT)
+    if (object === undefined) return { kind: 'ok', zxid, result: { kind: 'setData', stat } }
+    return { kind: 'ok', zxid, result: { kind: 'create', path: object, stat } }
+  }
+
+  #slotOf(index: number): number {
+    return (this.#first + index) & (this.#objects.length - 1)
+  }
+
+  /**
+   * Ensures capacity for one more row. The ring shrinks slowly, because each batch of a busy
+   * session fills and empties it.
+   */
+  #fit(): void {
+    const capacity = this.#objects.length
+    this.#sparsePushes = 4 * (this.#length + 1) <= capacity ? this.#sparsePushes + 1 : 0
+    if (this.#length === capacity) this.#resize(Math.max(1, 2 * capacity))
+    else if (this.#sparsePushes > SPARSE_PUSHES_MAX) this.#resize(capacity / 2)
+  }
+
+  #resize(capacity: number): void {
+    const rows = filled(capacity * COLUMNS, Number.NaN)
+    const objects = filled<Kept>(capacity, undefined)
+    for (let index = 0; index < this.#length; index++) {
+      const slot = this.#slotOf(index)
+      objects[index] = this.#objects[slot]
+      for (let column = 0; column < COLUMNS; column++)
+        rows[index * COLUMNS + column] = this.#rows[slot * COLUMNS + column]!
     }
+    this.#rows = rows
+    this.#objects = objects
+    this.#first = 0
+    this.#sparsePushes = 0
   }
 }
 
-/** Reads the numbers and the objects in the order in which they were written. */
-interface Source {
-  number(): number
-  object(): unknown
+/** The results of a multi that has succeeded. */
+class PackedResults {
+  /** For each result, the index of its kind in `OPERATIONS`, and then its stat if it has one. */
+  readonly #numbers: number[]
+  readonly #paths: string[]
+
+  constructor(results: readonly OperationResult[], stats: number, creates: number) {
+    const numbers = (this.#numbers = filled(results.length + stats * STAT_FIELDS, Number.NaN))
+    const paths = (this.#paths = filled(creates, ''))
+    let at = 0
+    let created = 0
+    for (const result of results) {
+      numbers[at++] = (OPERATIONS as readonly string[]).indexOf(result.kind)
+      if (result.kind === 'create') paths[created++] = result.path
+      else if (result.kind !== 'setData') continue
+      writeStat(numbers, at, result.stat)
+      at += STAT_FIELDS
+    }
+  }
+
+  unpack(): OperationResult[] {
+    const results: OperationResult[] = []
+    for (let at = 0, created = 0; at < this.#numbers.length;) {
+      const kind = OPERATIONS[this.#numbers[at++]!]!
+      if (kind === 'delete' || kind === 'check') results.push({ kind })
+      else {
+        const stat = readStat(this.#numbers, at)
+        at += STAT_FIELDS
+        results.push(
+          kind === 'create' ? { kind, path: this.#paths[created++]!, stat } : { kind, stat },
+        )
+      }
+    }
+    return results
+  }
 }
 
-function readResult(from: Source): Result {
-  const kind = KINDS[from.number()]
-  if (kind === undefined) return from.object() as Result
-  if (kind === 'create') return { kind, path: from.object() as string, stat: readStat(from) }
-  if (kind === 'setData') return { kind, stat: readStat(from) }
-  if (kind !== 'multi') return { kind }
-  const length = from.number()
-  return { kind, results: Array.from({ length }, () => readResult(from) as OperationResult) }
+/** Returns `undefined` if a result is an error, or if none has a stat, so that nothing is saved. */
+function pack(results: readonly OperationResult[]): PackedResults | undefined {
+  let stats = 0
+  let creates = 0
+  for (const { kind } of results) {
+    if (kind === 'error') return undefined
+    if (kind === 'create') creates += 1
+    if (kind === 'create' || kind === 'setData') stats += 1
+  }
+  return stats === 0 ? undefined : new PackedResults(results, stats, creates)
 }
 
-function writeStat(to: NumberRing, stat: Stat): void {
-  to.push(stat.czxid)
-  to.push(stat.mzxid)
-  to.push(stat.pzxid)
-  to.push(stat.ctime)
-  to.push(stat.mtime)
-  to.push(stat.version)
-  to.push(stat.cversion)
-  to.push(stat.aversion)
-  to.push(stat.ephemeralOwner)
-  to.push(stat.dataLength)
-  to.push(stat.numChildren)
+function filled<T>(length: number, value: T): T[] {
+  const array: T[] = []
+  array.length = length
+  return array.fill(value)
+}
+
+function writeStat(rows: number[], at: number, stat: Stat): void {
+  rows[at] = stat.czxid
+  rows[at + 1] = stat.mzxid
+  rows[at + 2] = stat.pzxid
+  rows[at + 3] = stat.ctime
+  rows[at + 4] = stat.mtime
+  rows[at + 5] = stat.version
+  rows[at + 6] = stat.cversion
+  rows[at + 7] = stat.aversion
+  rows[at + 8] = stat.ephemeralOwner
+  rows[at + 9] = stat.dataLength
+  rows[at + 10] = stat.numChildren
 }
 
 /**
  * `Math.trunc` returns a small integer unboxed. One boxed value would make V8 box that field in
  * every later stat.
  */
-function readStat(from: Source): Stat {
+function readStat(rows: readonly number[], at: number): Stat {
   return Object.freeze({
-    czxid: from.number(),
-    mzxid: from.number(),
-    pzxid: from.number(),
-    ctime: from.number(),
-    mtime: from.number(),
-    version: Math.trunc(from.number()),
-    cversion: Math.trunc(from.number()),
-    aversion: Math.trunc(from.number()),
-    ephemeralOwner: Math.trunc(from.number()),
-    dataLength: Math.trunc(from.number()),
-    numChildren: Math.trunc(from.number()),
+    czxid: rows[at]!,
+    mzxid: rows[at + 1]!,
+    pzxid: rows[at + 2]!,
+    ctime: rows[at + 3]!,
+    mtime: rows[at + 4]!,
+    version: Math.trunc(rows[at + 5]!),
+    cversion: Math.trunc(rows[at + 6]!),
+    aversion: Math.trunc(rows[at + 7]!),
+    ephemeralOwner: Math.trunc(rows[at + 8]!),
+    dataLength: Math.trunc(rows[at + 9]!),
+    numChildren: Math.trunc(rows[at + 10]!),
   })
 }

@@ -26,9 +26,9 @@ export const IS_NODE: boolean = !('bun' in process.versions) && !('deno' in proc
  * The limits of the library's own threads. A young generation of semi-spaces of 4 MiB holds several
  * batches of txns. V8's default is up to 16 times as large, and smaller ones cost processor time.
  */
-export const THREAD_LIMITS: ResourceLimits = IS_NODE
+export const THREAD_LIMITS: ResourceLimits | undefined = IS_NODE
   ? { maxYoungGenerationSizeMb: SEMI_SPACES * 4 }
-  : {}
+  : undefined
 
 /** The bytes of this thread's heap that the state and the watches can take. */
 export function heapCapacityBytes(): number {

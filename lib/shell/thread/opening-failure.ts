@@ -53,8 +53,8 @@ function missingPartOf(error: unknown): string | undefined {
 }
 
 /**
- * Returns the message for a full heap. All threads have the heap limit of the main thread, except
- * workers with a limit of their own.
+ * Returns the message for a full heap. All threads have the old generation of the main thread,
+ * except workers with a limit of their own. The main thread's figure also has its young one.
  */
 function outOfMemory(): string {
   const limitMib = Math.round(getHeapStatistics().heap_size_limit / 2 ** 20)

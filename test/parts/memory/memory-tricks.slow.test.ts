@@ -167,3 +167,21 @@ test('the entries of a transient set die young, where those of a Set are promote
   t.true((await promotedBy('Set')) > 4 * MIB)
   t.true((await promotedBy('lib.TransientSet')) < MIB)
 })
+
+test('a session keeps nothing of its multis once their outcomes are confirmed', async (t) => {
+  const program = `
+    const { join, op } = await import(new URL('../../index.js', url))
+    const zk = await join({ dir: ${JSON.stringify(temporaryDirectory(t))} })
+    await zk.create('/a')
+    const ops = Array.from({ length: 1000 }, () => op.setData('/a', ''))
+    const heapBytesAfter = async (count) => {
+      await Promise.all(Array.from({ length: count }, () => zk.multi(ops).then(() => {})))
+      for (const data of 'ab') await zk.setData('/a', data)
+      gc(), gc()
+      return process.memoryUsage().heapUsed
+    }
+    const before = await heapBytesAfter(1)
+    console.log((await heapBytesAfter(100)) - before)
+    await zk.close()`
+  t.true((await printedBy('memory/free', program, { flags: ['--expose-gc'] })) < 4 * MIB)
+})
