@@ -153,6 +153,11 @@ async function command(...args: string[]): Promise<string> {
   })
   const [stdout, stderr] = [text(child.stdout), text(child.stderr)]
   const [code, signal] = await once(child, 'close')
+  // On a busy machine, a command may need longer to load the state. Its error must say so.
+  if (!args.includes('--timeout') && (await stderr).includes('needs a longer --timeout')) {
+    note(`waits: ${(await stderr).trim()}`)
+    return command(...args, '--timeout', `${PHASE_MS_MAX}`)
+  }
   assert(code === 0, `vivarium ${args[0]} has exited with ${code ?? signal}: ${await stderr}`)
   return stdout
 }
