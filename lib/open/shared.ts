@@ -152,8 +152,8 @@ export class Shared<S extends Coordinator = Coordinator> {
    * share, with optional expiry (TTL), atomic counters and compare-and-set. Use it for a cache,
    * logins or idempotency keys. Its data survives restarts.
    *
-   * Every process keeps all keys in memory, so a store suits up to about 100,000 keys, or some tens
-   * of MB.
+   * Every process keeps all keys in memory, which limits their number. The manual's page
+   * docs/running/sizing.md says how many fit.
    *
    * @param name Any string of up to 1,024 characters. The store needs no creation.
    * @param options By default, keys never expire, values are not checked, and a full store refuses

@@ -117,8 +117,8 @@ const PAGE_SIZE = 50
  * replaced items have kept another item of their priority waiting for a few seconds, they alternate
  * with first attempts.
  *
- * Every replica has all items in memory: use the queue for a hundred thousand items, not for
- * millions. A client that takes items watches their names, and keeps the data only of those that it
+ * Every replica has all items in memory. The manual's page docs/running/sizing.md says how many
+ * fit. A client that takes items watches their names, and keeps the data only of those that it
  * takes.
  *
  * @example
