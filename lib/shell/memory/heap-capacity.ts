@@ -23,11 +23,11 @@ const FLAGS_VARIABLE = 'VIVARIUM_NODE_FLAGS'
 export const IS_NODE: boolean = !('bun' in process.versions) && !('deno' in process.versions)
 
 /**
- * The limits of the library's own threads. A young generation of semi-spaces of 4 MiB holds several
- * batches of txns. V8's default is up to 16 times as large, and smaller ones cost processor time.
+ * The limits of the library's own threads. V8's default for a semi-space is 16 to 64 MiB. With less
+ * than 8 MiB, a burst's requests are promoted, and a large heap grows by more than is saved.
  */
 export const THREAD_LIMITS: ResourceLimits | undefined = IS_NODE
-  ? { maxYoungGenerationSizeMb: SEMI_SPACES * 4 }
+  ? { maxYoungGenerationSizeMb: SEMI_SPACES * 8 }
   : undefined
 
 /** The bytes of this thread's heap that the state and the watches can take. */

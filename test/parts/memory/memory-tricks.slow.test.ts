@@ -83,7 +83,7 @@ test('a replica’s thread has a small young generation, and the old one of the 
     const report = process.report.getReport().workers[0]
     console.log(report.javascriptHeap.memoryLimit)
     await zk.close()`
-  t.is((await printedBy('memory/heap-capacity', program, { flags: [HEAP] })) / MIB, 256 + 12)
+  t.is((await printedBy('memory/heap-capacity', program, { flags: [HEAP] })) / MIB, 256 + 24)
 })
 
 test('a freed buffer gives its memory back without a garbage collection', async (t) => {
