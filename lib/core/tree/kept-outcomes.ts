@@ -113,7 +113,7 @@ export class KeptOutcomes {
   }
 
   #resize(capacity: number): void {
-    const rows = filled(capacity * COLUMNS, Number.NaN)
+    const rows = numbersOf(capacity * COLUMNS)
     const objects = filled<Kept>(capacity, undefined)
     for (let index = 0; index < this.#length; index++) {
       const slot = this.#slotOf(index)
@@ -135,7 +135,7 @@ class PackedResults {
   readonly #paths: string[]
 
   constructor(results: readonly OperationResult[], stats: number, creates: number) {
-    const numbers = (this.#numbers = filled(results.length + stats * STAT_FIELDS, Number.NaN))
+    const numbers = (this.#numbers = numbersOf(results.length + stats * STAT_FIELDS))
     const paths = (this.#paths = filled(creates, ''))
     let at = 0
     let created = 0
@@ -165,16 +165,27 @@ class PackedResults {
   }
 }
 
-/** Returns `undefined` if a result is an error, or if none has a stat, so that nothing is saved. */
+/**
+ * Returns `undefined` if a result is an error, or if packing would save nothing: no result has a
+ * stat, or the stats are frozen, which means that a znode or the application holds them too.
+ */
 function pack(results: readonly OperationResult[]): PackedResults | undefined {
   let stats = 0
   let creates = 0
-  for (const { kind } of results) {
-    if (kind === 'error') return undefined
-    if (kind === 'create') creates += 1
-    if (kind === 'create' || kind === 'setData') stats += 1
+  for (const result of results) {
+    if (result.kind === 'delete' || result.kind === 'check') continue
+    if (result.kind === 'error' || Object.isFrozen(result.stat)) return undefined
+    if (result.kind === 'create') creates += 1
+    stats += 1
   }
   return stats === 0 ? undefined : new PackedResults(results, stats, creates)
+}
+
+/** V8 boxes the numbers of an array whose literal has also made arrays of other values. */
+function numbersOf(length: number): number[] {
+  const numbers: number[] = []
+  numbers.length = length
+  return numbers.fill(Number.NaN)
 }
 
 function filled<T>(length: number, value: T): T[] {

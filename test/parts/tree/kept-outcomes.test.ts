@@ -5,9 +5,9 @@ import type { OperationResult, Outcome, OutcomeResult } from '../../../lib/core/
 import { KeptOutcomes } from '../../../lib/core/tree/kept-outcomes.js'
 import type { KeptOutcome } from '../../../lib/core/tree/record.js'
 
-function outcomeOf(random: Random, cxid: number): Outcome {
+function statOf(random: Random, cxid: number) {
   const large = (): number => 2 ** 40 + random.uint32()
-  const stat = {
+  return {
     czxid: large(),
     mzxid: large(),
     pzxid: large(),
@@ -20,6 +20,11 @@ function outcomeOf(random: Random, cxid: number): Outcome {
     dataLength: random.integer(1000),
     numChildren: random.integer(1000),
   }
+}
+
+function outcomeOf(random: Random, cxid: number): Outcome {
+  const large = (): number => 2 ** 40 + random.uint32()
+  const stat = statOf(random, cxid)
   const parts = Array.from({ length: random.integer(5) }, (_, at) =>
     random.pick<OperationResult>([
       { kind: 'delete' },
@@ -63,4 +68,13 @@ test('kept outcomes of every kind come back unchanged, while their ring wraps, g
       t.true(expected.every((each, index) => kept.hashAt(index) === 2 ** 50 + each.cxid))
     }
   }
+})
+
+test('the stats of a multi that others hold too are not copied', (t) => {
+  const stat = Object.freeze(statOf(new Random(3), 1))
+  const results = [{ kind: 'setData', stat }] as const
+  const outcome = { kind: 'ok', zxid: 1, result: { kind: 'multi', results } } as const
+  const kept = new KeptOutcomes()
+  kept.push(1, 1, outcome)
+  t.is(kept.toArray()[0]!.outcome, outcome)
 })
