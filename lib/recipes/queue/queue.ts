@@ -350,7 +350,9 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
    * queue.
    */
   counts(options?: TimeoutOptions): Promise<QueueCounts> {
-    return this.#read(options, () => fetchCounts(this.#session, this.path), awaitsLoad)
+    const session = this.#session
+    const read = (): Promise<QueueCounts> => fetchCounts(session, this.path)
+    return this.#read(options, read, () => awaitsLoad(session))
   }
 
   /**
@@ -418,7 +420,7 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
     const [session, queue] = [this.#session, this.path]
     const scan = (): Promise<ScannedJob[]> =>
       state === 'completed' ? scanCompleted(session, queue) : fetchByState(session, queue, state)
-    const all = await this.#read(limits, scan, awaitsLoad)
+    const all = await this.#read(limits, scan, () => awaitsLoad(session))
     for (let at = offset; at < all.length; at += PAGE_SIZE) {
       const page = all.slice(at, at + PAGE_SIZE)
       const items = await this.#step(limits, () =>

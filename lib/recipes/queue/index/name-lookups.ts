@@ -62,8 +62,12 @@ export function releaseLookups(session: Coordinator, queue: string): void {
     perPath(session, Lookup, 'namespace').get(queue, folder)?.users.release()
 }
 
-/** For the `TimeoutError` of a call that needs the names of all jobs. */
-export function awaitsLoad(): string {
+/**
+ * For the `TimeoutError` of a call that needs the names of all jobs. A client waits for its server
+ * instead, and the error says that by itself.
+ */
+export function awaitsLoad({ hasWholeTree, state }: Coordinator): string | undefined {
+  if (!hasWholeTree || state !== 'connected') return undefined
   return 'this process to load the queue (a long one needs a longer timeout)'
 }
 
@@ -72,7 +76,8 @@ export function awaitsLookup(session: Coordinator, queue: string): string | unde
   const lookups = Object.keys(OWNERS).map((folder) =>
     perPath(session, Lookup, 'namespace').get(queue, folder),
   )
-  return lookups.some((lookup) => lookup && lookup.waitingCalls > 0) ? awaitsLoad() : undefined
+  const isLoading = lookups.some((lookup) => lookup && lookup.waitingCalls > 0)
+  return isLoading ? awaitsLoad(session) : undefined
 }
 
 /**

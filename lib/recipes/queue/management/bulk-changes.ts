@@ -112,7 +112,7 @@ export async function inBatches<Scanned, Item>(
 ): Promise<number> {
   const { session, queue, step, filter, onProgress } = bulk
   await step(() => session.patient.sync(queue))
-  const all = await step(source.scan, awaitsLoad)
+  const all = await step(source.scan, () => awaitsLoad(session))
   let count = 0
   for (let at = 0; at < all.length; at += BATCH_MAX) {
     let batch = all.slice(at, at + BATCH_MAX)

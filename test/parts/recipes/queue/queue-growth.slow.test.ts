@@ -100,3 +100,13 @@ test('a call that times out while this process loads a long queue says so', asyn
     t.regex(String(error), /^TimeoutError: a call to \/jobs .* for this process to load the queue/)
   t.like(await queue.counts({ timeout: 60_000 }), { waiting: 3000 })
 })
+
+test('a client with a slow server does not blame the length of its queue', async (t) => {
+  const { client, machine } = await simulated(t, { size: 1 })
+  const queue = new Queue(client, '/jobs')
+  await queue.put('')
+  // Only the call's sync is answered in time.
+  machine.delayMs = { up: 700, down: 0 }
+  const error = await reasonOf(queue.counts({ timeout: 1000 }))
+  t.regex(String(error), /^TimeoutError: .* it waited for a response/)
+})
