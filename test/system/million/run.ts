@@ -55,7 +55,7 @@ let leader: number | undefined
 const called = new Map<number, Set<string>>()
 const answers = new Map<number, Message & { kind: 'answer' }>()
 const timesSeen = new Uint8Array(count)
-const totals = { seen: 0, faults: 0, orders: 0 }
+const totals = { seen: 0, faults: 0, orders: 0, deaths: 0 }
 const peak = { residentKib: 0, callMs: 0 }
 const printed = new Set<string>()
 
@@ -175,7 +175,10 @@ async function start(): Promise<void> {
   writeOrder(undefined, [])
   primary = spawn(process.execPath, [CLI, 'start', service, ...flags], { cwd })
   createInterface({ input: primary.stdout! }).on('line', onLine)
-  createInterface({ input: primary.stderr! }).on('line', note)
+  createInterface({ input: primary.stderr! }).on('line', (line) => {
+    if (line.includes('has died')) totals.deaths += 1
+    note(line)
+  })
   await serving()
 }
 
@@ -275,5 +278,6 @@ await phase('stop', stop)
 // No process ends while the jobs run, so none may run twice.
 const wrong = timesSeen.findIndex((times) => times !== 1)
 if (wrong >= 0) fault(`number ${wrong} of the ${kind} was seen ${timesSeen[wrong]} times`)
+if (totals.deaths !== 1) fault(`expected only the leader to die, found ${totals.deaths} deaths`)
 console.log(totals.faults === 0 ? 'passed' : `faults: ${totals.faults}`)
 process.exitCode = totals.faults === 0 ? 0 : 1
