@@ -15,6 +15,7 @@ export const ZNODES = 100_000
 export const JOBS = 50_000
 /** Each busy process puts this many jobs in a round, and this many results are kept. */
 const ROUND_JOBS = 1000
+const ROUND_CALLERS = 100
 const KEYS = 100
 const OUTSTANDING = 1000
 
@@ -44,12 +45,16 @@ export class MeasuredProcess {
   }
 }
 
-async function repeat(count: number, write: (number: number) => Promise<unknown>): Promise<void> {
+async function repeat(
+  count: number,
+  write: (number: number) => Promise<unknown>,
+  callers = OUTSTANDING,
+): Promise<void> {
   let next = 0
   const writeOn = async (): Promise<void> => {
     while (next < count) await write(next++)
   }
-  await Promise.all(Array.from({ length: OUTSTANDING }, writeOn))
+  await Promise.all(Array.from({ length: callers }, writeOn))
 }
 
 function serve(): void {
@@ -79,11 +84,16 @@ function serve(): void {
       )
     } else if (message === 'putRound') {
       const queue = await openQueue()
-      await repeat(ROUND_JOBS, () => queue.put('x'.repeat(98), { id: randomUUID() }))
+      await repeat(ROUND_JOBS, () => queue.put('x'.repeat(98), { id: randomUUID() }), ROUND_CALLERS)
     } else if (message === 'drain') {
       const queue = await openQueue()
-      const worker = queue.work(() => {}, { concurrency: 10, keepCompleted: { count: ROUND_JOBS } })
-      while ((await queue.counts()).waiting > 0) await delay(100)
+      let hasWorked = true
+      const job = (): void => void (hasWorked = true)
+      const worker = queue.work(job, { concurrency: 10, keepCompleted: { count: ROUND_JOBS } })
+      while (hasWorked || (await queue.counts()).waiting > 0) {
+        hasWorked = false
+        await delay(100)
+      }
       await worker.stop()
     } else if (message === 'sync') await zk.sync()
     return message === 'most' ? process.resourceUsage().maxRSS * 1024 : process.memoryUsage.rss()
