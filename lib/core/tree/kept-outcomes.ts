@@ -88,7 +88,7 @@ export class KeptOutcomes {
     const rows = this.#rows
     const at = slot * COLUMNS
     const zxid = rows[at + ZXID]!
-    if (object instanceof PackedResults)
+    if (typeof object === 'object' && 'unpack' in object)
       return { kind: 'ok', zxid, result: { kind: 'multi', results: object.unpack() } }
     if (typeof object === 'object') return object
     if (KINDS[rows[at + KIND]!] === 'none') return { kind: 'ok', zxid, result: { kind: 'none' } }
