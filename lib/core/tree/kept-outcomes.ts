@@ -2,11 +2,10 @@
  * The outcomes that one session keeps until its View confirms them, oldest first.
  *
  * Every tree keeps an outcome for each request in flight. As objects, an outcome and its stat are
- * eleven allocations that survive the collections of the young generation, after which V8 makes all
- * later ones in the old generation. So the common outcomes are stored as rows of numbers in one
- * array, and the results of a multi as numbers in an array of their own.
+ * eleven allocations that survive the collections of the young generation. So the common outcomes
+ * are stored as rows of numbers in one array.
  */
-import type { OperationResult, Outcome, OutcomeResult } from '../protocol/request.js'
+import type { Outcome, OutcomeResult } from '../protocol/request.js'
 import type { Stat } from '../protocol/stat.js'
 import type { KeptOutcome } from './record.js'
 import type { Digest } from './txn.js'
@@ -15,24 +14,20 @@ import type { Digest } from './txn.js'
 const CXID = 0
 const HASH = 1
 const ZXID = 2
-/** The index of the result's kind in `KINDS`, or −1 if the outcome is in `#objects`. */
+/** The index of the result's kind in `KINDS`, or −1 if the outcome is kept as an object. */
 const KIND = 3
 const STAT = 4
-const STAT_FIELDS = 11
-const COLUMNS = STAT + STAT_FIELDS
+const COLUMNS = STAT + 11
 
 const KINDS: readonly OutcomeResult['kind'][] = ['none', 'setData', 'create']
-const OPERATIONS = ['delete', 'check', 'setData', 'create'] as const
 /** A ring is halved after this many pushes in a row that left three quarters of it empty. */
 const SPARSE_PUSHES_MAX = 1024
-
-type Kept = string | PackedResults | Outcome | undefined
 
 export class KeptOutcomes {
   /** A ring of rows. Its capacity is 0 or a power of two. */
   #rows: number[] = []
-  /** For each row: the path of a create, the results of a multi, or any other outcome. */
-  #objects: Kept[] = []
+  /** For each row: the path of a create, or an outcome that does not fit into a row. */
+  #objects: (string | Outcome | undefined)[] = []
   #first = 0
   #length = 0
   #sparsePushes = 0
@@ -64,7 +59,7 @@ export class KeptOutcomes {
     if (result?.kind === 'setData' || result?.kind === 'create') {
       writeStat(rows, at + STAT, result.stat)
       if (result.kind === 'create') this.#objects[slot] = result.path
-    } else this.#objects[slot] = (result?.kind === 'multi' && pack(result.results)) || outcome
+    } else this.#objects[slot] = outcome
   }
 
   /** Drops the oldest outcome. There must be one. */
@@ -85,12 +80,10 @@ export class KeptOutcomes {
 
   #outcomeIn(slot: number): Outcome {
     const object = this.#objects[slot]
+    if (typeof object === 'object') return object
     const rows = this.#rows
     const at = slot * COLUMNS
     const zxid = rows[at + ZXID]!
-    if (typeof object === 'object' && 'unpack' in object)
-      return { kind: 'ok', zxid, result: { kind: 'multi', results: object.unpack() } }
-    if (typeof object === 'object') return object
     if (KINDS[rows[at + KIND]!] === 'none') return { kind: 'ok', zxid, result: { kind: 'none' } }
     const stat = readStat(rows, at + STAT)
     if (object === undefined) return { kind: 'ok', zxid, result: { kind: 'setData', stat } }
@@ -113,8 +106,8 @@ export class KeptOutcomes {
   }
 
   #resize(capacity: number): void {
-    const rows = numbersOf(capacity * COLUMNS)
-    const objects = filled<Kept>(capacity, undefined)
+    const rows = filled(capacity * COLUMNS, Number.NaN)
+    const objects = filled<string | Outcome | undefined>(capacity, undefined)
     for (let index = 0; index < this.#length; index++) {
       const slot = this.#slotOf(index)
       objects[index] = this.#objects[slot]
@@ -126,66 +119,6 @@ export class KeptOutcomes {
     this.#first = 0
     this.#sparsePushes = 0
   }
-}
-
-/** The results of a multi that has succeeded. */
-class PackedResults {
-  /** For each result, the index of its kind in `OPERATIONS`, and then its stat if it has one. */
-  readonly #numbers: number[]
-  readonly #paths: string[]
-
-  constructor(results: readonly OperationResult[], stats: number, creates: number) {
-    const numbers = (this.#numbers = numbersOf(results.length + stats * STAT_FIELDS))
-    const paths = (this.#paths = filled(creates, ''))
-    let at = 0
-    let created = 0
-    for (const result of results) {
-      numbers[at++] = (OPERATIONS as readonly string[]).indexOf(result.kind)
-      if (result.kind === 'create') paths[created++] = result.path
-      else if (result.kind !== 'setData') continue
-      writeStat(numbers, at, result.stat)
-      at += STAT_FIELDS
-    }
-  }
-
-  unpack(): OperationResult[] {
-    const results: OperationResult[] = []
-    for (let at = 0, created = 0; at < this.#numbers.length;) {
-      const kind = OPERATIONS[this.#numbers[at++]!]!
-      if (kind === 'delete' || kind === 'check') results.push({ kind })
-      else {
-        const stat = readStat(this.#numbers, at)
-        at += STAT_FIELDS
-        results.push(
-          kind === 'create' ? { kind, path: this.#paths[created++]!, stat } : { kind, stat },
-        )
-      }
-    }
-    return results
-  }
-}
-
-/**
- * Returns `undefined` if a result is an error, or if packing would save nothing: no result has a
- * stat, or the stats are frozen, which means that a znode or the application holds them too.
- */
-function pack(results: readonly OperationResult[]): PackedResults | undefined {
-  let stats = 0
-  let creates = 0
-  for (const result of results) {
-    if (result.kind === 'delete' || result.kind === 'check') continue
-    if (result.kind === 'error' || Object.isFrozen(result.stat)) return undefined
-    if (result.kind === 'create') creates += 1
-    stats += 1
-  }
-  return stats === 0 ? undefined : new PackedResults(results, stats, creates)
-}
-
-/** V8 boxes the numbers of an array whose literal has also made arrays of other values. */
-function numbersOf(length: number): number[] {
-  const numbers: number[] = []
-  numbers.length = length
-  return numbers.fill(Number.NaN)
 }
 
 function filled<T>(length: number, value: T): T[] {

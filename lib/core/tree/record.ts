@@ -23,23 +23,6 @@ export interface ZnodeRecord extends ZnodeProperties {
   readonly aversion?: number | undefined
 }
 
-/**
- * A snapshot makes its records as copies of this one. Those of a slice are all alive at once, after
- * which V8 would allocate the objects of a plain literal in the old generation.
- */
-export const BLANK_RECORD: ZnodeRecord = {
-  path: '',
-  data: undefined,
-  czxid: 0,
-  ctime: 0,
-  mzxid: 0,
-  mtime: 0,
-  pzxid: 0,
-  version: 0,
-  created: 0,
-  owner: 0,
-}
-
 /** An outcome that the View of the session has not confirmed yet. */
 export interface KeptOutcome {
   readonly cxid: number

@@ -17,7 +17,6 @@ import type { Zxid } from '../protocol/zxid.js'
 import type { DataOwner, Sharing } from './data-buffers.js'
 import { addDigest, hashAccess, hashContent, hashIdentity, hashZnode } from './digest.js'
 import { DivergenceError } from './divergence-error.js'
-import { BLANK_RECORD } from './record.js'
 import type { ZnodeRecord } from './record.js'
 import { FLOATS, INTEGERS, PAGE_ROWS, withValue } from './rows.js'
 import type { Family, Page, Rows, Traits } from './rows.js'
@@ -498,7 +497,6 @@ export class Znode implements DataOwner {
 
   toRecord(path: string): ZnodeRecord {
     const record = {
-      ...BLANK_RECORD,
       path,
       data: this.peekData(),
       czxid: this.czxid,

@@ -1,13 +1,13 @@
 /** The rows in which a session keeps its outcomes behave like a queue of the objects. */
 import test from 'ava'
 import { Random } from '../../../lib/core/base/random.js'
-import type { OperationResult, Outcome, OutcomeResult } from '../../../lib/core/protocol/request.js'
+import type { Outcome, OutcomeResult } from '../../../lib/core/protocol/request.js'
 import { KeptOutcomes } from '../../../lib/core/tree/kept-outcomes.js'
 import type { KeptOutcome } from '../../../lib/core/tree/record.js'
 
-function statOf(random: Random, cxid: number) {
+function outcomeOf(random: Random, cxid: number): Outcome {
   const large = (): number => 2 ** 40 + random.uint32()
-  return {
+  const stat = {
     czxid: large(),
     mzxid: large(),
     pzxid: large(),
@@ -20,26 +20,12 @@ function statOf(random: Random, cxid: number) {
     dataLength: random.integer(1000),
     numChildren: random.integer(1000),
   }
-}
-
-function outcomeOf(random: Random, cxid: number): Outcome {
-  const large = (): number => 2 ** 40 + random.uint32()
-  const stat = statOf(random, cxid)
-  const parts = Array.from({ length: random.integer(5) }, (_, at) =>
-    random.pick<OperationResult>([
-      { kind: 'delete' },
-      { kind: 'check' },
-      { kind: 'error', code: 'OK', errno: 0 },
-      { kind: 'setData', stat: { ...stat, version: at } },
-      { kind: 'create', path: `/${cxid}/${at}`, stat: { ...stat, dataLength: at } },
-    ]),
-  )
   const results: OutcomeResult[] = [
     { kind: 'none' },
     { kind: 'setData', stat },
     { kind: 'create', path: `/${cxid}`, stat },
     { kind: 'setAcl', stat },
-    { kind: 'multi', results: parts },
+    { kind: 'multi', results: [{ kind: 'delete' }] },
   ]
   if (random.chance(0.1)) return { kind: 'error', zxid: large(), code: 'NO_NODE' }
   return { kind: 'ok', zxid: large(), result: random.pick(results) }
@@ -68,13 +54,4 @@ test('kept outcomes of every kind come back unchanged, while their ring wraps, g
       t.true(expected.every((each, index) => kept.hashAt(index) === 2 ** 50 + each.cxid))
     }
   }
-})
-
-test('the stats of a multi that others hold too are not copied', (t) => {
-  const stat = Object.freeze(statOf(new Random(3), 1))
-  const results = [{ kind: 'setData', stat }] as const
-  const outcome = { kind: 'ok', zxid: 1, result: { kind: 'multi', results } } as const
-  const kept = new KeptOutcomes()
-  kept.push(1, 1, outcome)
-  t.is(kept.toArray()[0]!.outcome, outcome)
 })
