@@ -19,8 +19,8 @@ export function pages(): string[] {
   return [...readdirSync(root), ...below].filter((name) => name.endsWith('.md'))
 }
 
-export function readPage(page: string): string {
-  return readFileSync(join(root, page), 'utf8')
+export function readPage(page: string, folder: string = root): string {
+  return readFileSync(join(folder, page), 'utf8')
 }
 
 /** The anchors that GitHub gives to the headings of a text. */
@@ -56,7 +56,12 @@ export function linksOf(page: string, text: string): Link[] {
     })
 }
 
-export function isBroken({ file, anchor }: Link): boolean {
-  if (!existsSync(join(root, file))) return true
-  return anchor !== undefined && !anchorsOf(readPage(file)).includes(anchor)
+export function isBroken(link: Link): boolean {
+  return isBrokenIn(root, link)
+}
+
+/** @param folder  The repository, or an installed package. */
+export function isBrokenIn(folder: string, { file, anchor }: Link): boolean {
+  if (!existsSync(join(folder, file))) return true
+  return anchor !== undefined && !anchorsOf(readPage(file, folder)).includes(anchor)
 }

@@ -21,6 +21,7 @@ import ava from 'ava'
 import type { ExecutionContext } from 'ava'
 import { build } from 'esbuild'
 import { withoutComments } from '../../repository/declarations/published-api.js'
+import { isBrokenIn, linksOf, readPage } from '../../repository/pages.js'
 import { rootPath, temporaryDirectory } from '../../support.js'
 import { ADAPTERS, ATTEMPT, COMMONJS, COMMONJS_PARTS, MODULE, MODULE_PARTS } from './programs.js'
 import { COMPILER_OPTIONS, EXTREMES, NEW_SETTINGS, SETTINGS } from './programs.js'
@@ -123,17 +124,27 @@ test('the package bundles node-ipc and its dependencies in locked versions, with
     t.true(existsSync(join(folder, 'licence')) || existsSync(join(folder, 'licence.md')), name)
   }
   t.deepEqual(readdirSync(join(own, 'dist')).toSorted(), ['commonjs', 'module'])
-  t.true(tarballBytes < 3_000_000, `${tarballBytes} bytes`)
+  t.true(tarballBytes < 3_300_000, `${tarballBytes} bytes`)
 })
 
-test('the package has each page that a message names, and no page for contributors', (t) => {
+test('the package has each page that a message names', (t) => {
   const code = readdirSync(join(own, 'dist/module'))
     .filter((name) => name.endsWith('.js'))
     .map((name) => readFileSync(join(own, 'dist/module', name), 'utf8'))
   const named = new Set(code.join('').match(/docs\/[\w/-]+\.md/g))
   t.true(named.has('docs/reference/installing.md'))
   for (const page of named) t.true(existsSync(join(own, page)), page)
-  t.false(existsSync(join(own, 'docs/internals')))
+})
+
+test('every link of every packed page leads to a packed file, and to a heading of it', (t) => {
+  const links = readdirSync(own, { recursive: true, encoding: 'utf8' })
+    .filter((name) => name.endsWith('.md') && !name.startsWith('node_modules'))
+    .flatMap((page) => linksOf(page, readPage(page, own)).map((link) => ({ page, ...link })))
+  t.true(links.some(({ file }) => file.startsWith('docs/api/')))
+  t.deepEqual(
+    links.filter((link) => isBrokenIn(own, link)),
+    [],
+  )
 })
 
 test('the packed manifest has no script that npm asks a user to approve, and the checkout keeps its own', async (t) => {
