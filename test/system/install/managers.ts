@@ -27,11 +27,22 @@ function managersIn(tools: string, needsScript: boolean): Manager[] {
   const tool = (path: string): Runtime => ['node', join(tools, 'node_modules', path)]
   const plain = { node: ['node'], vivarium: ['node_modules/.bin/vivarium'] } as const
   const yarn = tool('@yarnpkg/cli-dist/bin/yarn.js')
-  const builds = `--allow-build=${needsScript ? '' : '!'}better-sqlite3@12.9.0,!msgpackr-extract`
+  const pnpm = (builds: string): Runtime => [
+    ...tool('pnpm/bin/pnpm.mjs'),
+    'add',
+    `--allow-build=${needsScript ? builds.replace('!', '') : builds}`,
+  ]
+  const manual = readFileSync(rootPath('docs/reference/installing.md'), 'utf8')
+  const [, builds = ''] = /^pnpm add --allow-build='(.*)'/m.exec(manual) ?? []
   const yarn1 = tool('yarn/bin/yarn.js')
   return [
     { name: 'npm', add: ['npm', 'install'], ...plain },
-    { name: 'pnpm', add: [...tool('pnpm/bin/pnpm.mjs'), 'add', builds], ...plain },
+    { name: 'pnpm', add: pnpm(builds), ...plain },
+    {
+      name: 'pnpm with the settings of 0.8.0',
+      add: pnpm('!better-sqlite3@12.9.0,!msgpackr-extract'),
+      ...plain,
+    },
     {
       name: 'Yarn 1',
       add: [...yarn1, 'add'],
