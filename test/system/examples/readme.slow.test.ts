@@ -16,15 +16,18 @@ const PROGRAMS = [
   ...readFileSync(rootPath('README.md'), 'utf8').matchAll(/```ts\n([^]*?)```/g),
 ].map(([, code = '']) => code)
 
+/** The name of each program's file, which is in its first line. */
+const FILES = PROGRAMS.map((code) => /^\/\/ (\S+)\n/.exec(code)?.[1] ?? 'unnamed.js')
+
 /**
- * An application that depends on this package. Has the README's programs as 0.ts and 0.js, 1.ts and
- * 1.js …
+ * A project that depends on this package, and has the type that `npm init -y` gives it. Has the
+ * README's programs under their own names, and as 0.mts, 1.mts …
  */
 function application(t: ExecutionContext): string {
   const dir = project(t)
-  writeFileSync(join(dir, 'package.json'), '{ "type": "module" }')
+  writeFileSync(join(dir, 'package.json'), '{ "type": "commonjs" }')
   for (const [index, code] of PROGRAMS.entries()) {
-    for (const kind of ['ts', 'js']) writeFileSync(join(dir, `${index}.${kind}`), code)
+    for (const file of [`${index}.mts`, FILES[index]!]) writeFileSync(join(dir, file), code)
   }
   return dir
 }
@@ -37,8 +40,8 @@ withCompiler('the programs of the README compile in strict TypeScript', async (t
   const flags = ['--strict', '--exactOptionalPropertyTypes', '--module', 'nodenext', '--noEmit']
   // The second program names another way to get its session.
   const other = PROGRAMS[1]?.replace(/= await join.*\/\/ or /, '= ').replace('{ join }', '{ open }')
-  writeFileSync(join(dir, 'other.ts'), other ?? '')
-  const files = [...PROGRAMS.map((_, index) => `${index}.ts`), 'other.ts']
+  writeFileSync(join(dir, 'other.mts'), other ?? '')
+  const files = [...PROGRAMS.map((_, index) => `${index}.mts`), 'other.mts']
   const { stdout } = await run(process.execPath, [tsc, ...flags, '--types', 'node', ...files], {
     cwd: dir,
   })
@@ -50,7 +53,7 @@ withLinks(
   async (t) => {
     t.timeout(120_000)
     const dir = application(t)
-    const start = (): Child => Child.start(t, join(dir, '0.js'), [], { cwd: dir })
+    const start = (): Child => Child.start(t, join(dir, FILES[0]!), [], { cwd: dir })
     const runs = (child: Child): boolean =>
       child.lines.includes(`process ${child.process.pid} runs the job`)
     const first = start()
@@ -67,7 +70,7 @@ withLinks('the other program of the README runs, ends by itself, and runs again'
   t.timeout(120_000)
   const dir = application(t)
   for (let round = 1; round <= 2; round += 1) {
-    const { code, stdout, stderr } = await Child.start(t, join(dir, '1.js'), [], {
+    const { code, stdout, stderr } = await Child.start(t, join(dir, FILES[1]!), [], {
       cwd: dir,
     }).end()
     t.is(code, 0, stderr)
