@@ -87,10 +87,9 @@ export function decodeCommands(items: StoredCommands): Command[] {
   const commands: Command[] = []
   for (const item of items) {
     const { 1: keys, 2: values } = item as Run
-    if (typeof keys === 'string') commands.push(commandOf(item, keys, values as never))
+    if (typeof keys === 'string') commands.push(commandOf(item, keys, values))
     else
-      for (let at = 0; at < keys.length; at++)
-        commands.push(commandOf(item, keys[at]!, values[at] as never))
+      for (let at = 0; at < keys.length; at++) commands.push(commandOf(item, keys[at]!, values[at]))
   }
   return commands
 }
@@ -121,7 +120,7 @@ function tupleOf(command: Command): Tuple {
 }
 
 /** Checks no field's type, because all releases must apply the same stored commands. */
-function commandOf(item: Tuple | Run, key: string, value: never): Command {
+function commandOf(item: Tuple | Run, key: string, value: unknown): Command {
   const kind = item[0]
   const first = item[3] as number
   const second = item[4] as number
@@ -129,20 +128,21 @@ function commandOf(item: Tuple | Run, key: string, value: never): Command {
     case 'set':
     case 'replace': {
       const condition = item[5] as Condition
-      return { kind, key, value, ttlMs: first, keyLimit: decodeLimit(second), condition }
+      const keyLimit = decodeLimit(second)
+      return { kind, key, value: value as number | string, ttlMs: first, keyLimit, condition }
     }
     case 'add':
-      return { kind, key, amount: value, ttlMs: first, keyLimit: decodeLimit(second) }
+      return { kind, key, amount: value as number, ttlMs: first, keyLimit: decodeLimit(second) }
     case 'touch':
-      return { kind, key, ttlMs: value }
+      return { kind, key, ttlMs: value as number }
     case 'delete':
-      return { kind, key, condition: value }
+      return { kind, key, condition: value as Condition }
     case 'clear':
       return { kind, key: '' }
     case 'take':
-      return { kind, key, count: value, limit: first, intervalMs: second }
+      return { kind, key, count: value as number, limit: first, intervalMs: second }
     case 'refund':
-      return { kind, key, count: value }
+      return { kind, key, count: value as number }
     default:
       throw new TypeError(`no command is named ${JSON.stringify(kind)}`)
   }

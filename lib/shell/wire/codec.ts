@@ -40,7 +40,7 @@ interface NamedField {
 type NamedFields = Readonly<Record<string, AnyField>>
 type AnyField =
   | ((value: unknown) => unknown)
-  | { encode(value: never): Packable; decode(value: unknown): unknown }
+  | { encode(value: unknown): Packable; decode(value: unknown): unknown }
 
 /** The format of an object: an array of its fields. */
 export function record<T extends object>(fields: Fields<T>): Codec<T> {
@@ -125,7 +125,7 @@ function encodeFields(fields: readonly NamedField[], value: object, into: Packab
   const contents = value as Readonly<Record<string, Packable>>
   for (const { name, field } of fields) {
     const content = contents[name]
-    into.push(typeof field === 'function' ? content : field.encode(content as never))
+    into.push(typeof field === 'function' ? content : field.encode(content))
   }
   return into
 }
