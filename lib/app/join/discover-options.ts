@@ -63,7 +63,11 @@ const SIZE_DEFAULT = 3
 const NAME_UNITS_MAX = 253
 const ZONE_UNITS_MAX = 100
 const HOST_PORT = /^(?:tcp:\/\/)?(?:\[([\da-f:.]+)\]|([\w.-]+))(?::(\d{1,5}))?$/
-const WILDCARDS: ReadonlySet<string> = new Set(['0.0.0.0', '::'])
+/**
+ * The usual spellings of a wildcard. `isWildcardHost` also knows others, such as `::0`, but
+ * refusing those would stop programs that start with a released version.
+ */
+const REFUSED_HOSTS: ReadonlySet<string> = new Set(['0.0.0.0', '::'])
 
 /** @throws TypeError (`BAD_ARGUMENTS`) if an option is invalid. The message names the option. */
 export function checkDiscover(given: Given): CheckedDiscover {
@@ -122,17 +126,13 @@ export function parseAddresses(value: unknown, mayBeEmpty: boolean = false): Hos
   )
 }
 
-function isWildcard(host: string): boolean {
-  return host === '' || WILDCARDS.has(host)
-}
-
 export function tcpUrlOf({ host, port }: HostPort): string {
   return `tcp://${host.includes(':') ? `[${host}]` : host}:${port}`
 }
 
 function reachable(name: string, value: unknown, port: number | undefined): HostPort {
   const address = parseAddress(name, value, port)
-  if (!isWildcard(address.host)) return address
+  if (!REFUSED_HOSTS.has(address.host)) return address
   throw badArguments(
     `option '${name}' must have an address that other instances can reach, not ${describe(value)}`,
   )

@@ -103,6 +103,13 @@ test('an instance takes the source of its route to a listed address, in both fam
   }
 })
 
+test('an unusual spelling of a wildcard in `discover` or `advertise` is not refused', (t) => {
+  for (const host of ['::0', '0:0:0:0:0:0:0:0', '::0.0.0.0']) {
+    const address = `[${host}]:7`
+    t.like(checkDiscover({ discover: address, advertise: address }), { advertise: { host } }, host)
+  }
+})
+
 test('an instance advertises no spelling of the wildcard at which it listens', async (t) => {
   const checked = checkDiscover({ discover: '127.0.0.1:7', listen: '[::0]:7' })
   t.like(await resolveOwnAddress(checked, undefined), { address: 'tcp://127.0.0.1:7' })
