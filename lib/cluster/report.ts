@@ -40,7 +40,10 @@ export interface Report {
   readonly votersInSync: readonly number[] | undefined
   /** The reason why the replica has failed permanently. */
   readonly failure?: string | undefined
-  /** True if the program has called `ready`. */
+  /**
+   * True if the program has called `ready`. A process can serve without that call: see
+   * `SupervisedProcess.serves`. The name stays, because other versions send and read it.
+   */
   readonly serves?: boolean | undefined
   /** The number of shared servers whose `listen` was called before `ready`. */
   readonly listensBeforeReady?: number | undefined

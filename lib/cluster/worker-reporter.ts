@@ -82,7 +82,7 @@ export class WorkerReporter {
   readonly #onQuorum = (): void => this.report()
 
   /** Called when the program has called `ready`. */
-  serves(listens: number): void {
+  onReadyCall(listens: number): void {
     this.set({ serves: true, listensBeforeReady: this.#own.listensBeforeReady ?? listens })
   }
 

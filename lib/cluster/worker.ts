@@ -61,7 +61,7 @@ if (cluster.worker !== undefined) {
   Reflect.defineProperty(globalThis, SUPERVISION, { value: supervision })
   channels.replica.subscribe((message) => reporter.joined(message as ReplicaMessage))
   channels.client.subscribe((message) => reporter.connected(message as ClientMessage))
-  channels.ready.subscribe(() => reporter.serves(servers.listens))
+  channels.ready.subscribe(() => reporter.onReadyCall(servers.listens))
   process.on('uncaughtExceptionMonitor', reporter.onException)
   const bytesMax = Number(process.env['VIVARIUM_RSS_BYTES_MAX'])
   if (bytesMax > 0) setInterval(() => reporter.checkMemory(bytesMax), MEMORY_CHECK_MS).unref()
