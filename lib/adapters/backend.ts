@@ -3,7 +3,7 @@
  * session is available, which may be a promise, and its calls have a timeout. With the result of
  * `open`, calls also fail fast during an outage.
  */
-import { codeOf, isError, reasonOf } from '../core/base/kind.js'
+import { codeOf, isError, isPromise, reasonOf } from '../core/base/kind.js'
 import { TTL_MS_MAX } from '../core/protocol/retention.js'
 import { EXTENSION } from '../recipes/common/timeouts.js'
 import type { CallLimits } from '../recipes/common/timeouts.js'
@@ -13,7 +13,7 @@ import { checkDuration, checkInteger } from '../app/api/arguments.js'
 import { attempt, handled } from '../app/api/deferred.js'
 import type { Coordinator } from '../app/session/coordinator.js'
 import { warn } from '../app/api/warning.js'
-import { checkTarget, isPending, targetOf } from './target.js'
+import { checkTarget, targetOf } from './target.js'
 import type { SessionSource, Source } from './target.js'
 
 /** The options that all store adapters have. */
@@ -114,7 +114,7 @@ export class Backend<T> {
       }
     }
     this.opening = handled(
-      isPending(source) ? Promise.resolve(source).then(open) : Promise.resolve(open(source)),
+      isPromise(source) ? Promise.resolve(source).then(open) : Promise.resolve(open(source)),
     )
   }
 

@@ -5,6 +5,7 @@
  * members and receives their messages. Until then, its messages and requests are queued.
  */
 import { randomBytes } from 'node:crypto'
+import { isPromise } from '../core/base/kind.js'
 import { joinPath } from '../core/protocol/path.js'
 import { argumentError } from '../app/api/arguments.js'
 import { refusalError } from '../app/api/refusal.js'
@@ -20,7 +21,7 @@ import type { Coordinator } from '../app/session/coordinator.js'
 import { fromText, toText, TYPE } from './packet-text.js'
 import type { Message } from './packet-text.js'
 import { libraryNow } from './peer.js'
-import { isPending, targetOf } from './target.js'
+import { targetOf } from './target.js'
 import type { SessionSource } from './target.js'
 import { Outbox } from './socket-outbox.js'
 import { splitMessage, PartJoiner } from './socket-parts.js'
@@ -176,7 +177,7 @@ export class SocketServers {
       // A session that is no promise is used synchronously, because `close` or `drain` may follow
       // in the same tick.
       const { session, path, service } = targetOf(
-        isPending(source) ? await source : source,
+        isPromise(source) ? await source : source,
         this.#path,
       )
       this.#service = service

@@ -2,6 +2,7 @@
  * Resolves the first two arguments of every adapter to a session and a znode path. They are a
  * session and a path, or the result of `open` and a name or a path.
  */
+import { isPromise } from '../core/base/kind.js'
 import { checkSession } from '../recipes/common/call-lifecycle.js'
 import { namedPath } from '../recipes/common/named-paths.js'
 import { checkPath } from '../app/api/arguments.js'
@@ -25,13 +26,9 @@ export interface Target {
   readonly service: Service | undefined
 }
 
-export function isPending(source: SessionSource): source is PromiseLike<Source> {
-  return typeof (source as Partial<PromiseLike<Source>> | undefined)?.then === 'function'
-}
-
 /** @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid. */
 export function checkTarget(source: SessionSource, path: string): void {
-  if (!isPending(source)) targetOf(source, path)
+  if (!isPromise(source)) targetOf(source, path)
   else if (!isName(path)) checkPath(path)
 }
 

@@ -2,14 +2,13 @@
  * Background work: workers, schedules and listeners that a program starts without awaiting them.
  * Their errors go to the `onError` of `open`, and failed work restarts with exponential backoff.
  */
-import { codeOf, isError } from '../core/base/kind.js'
+import { codeOf, isError, isPromise } from '../core/base/kind.js'
 import { onAbort } from '../app/api/abort.js'
 import { checkFunction, describe } from '../app/api/arguments.js'
 import type { Job } from '../app/session/lifecycle/jobs.js'
 import type { ErrorContext } from '../app/session/service.js'
 import { sleep } from '../recipes/common/wait-for.js'
 import type { OpenService } from './open-service.js'
-import { isPromise } from './validation.js'
 import { SESSION_ENDED, ignore, ignoring } from '../app/api/ignored-errors.js'
 import { Log } from '../app/api/log.js'
 

@@ -4,7 +4,7 @@
  * znode.
  */
 import { withoutContext } from '../app/api/caller-context.js'
-import { codeOf } from '../core/base/kind.js'
+import { codeOf, isPromise } from '../core/base/kind.js'
 import { parentOf } from '../core/protocol/path.js'
 import { badArguments, checkBoolean, checkFunction, describe } from '../app/api/arguments.js'
 import { INTERRUPTED, ignoring } from '../app/api/ignored-errors.js'
@@ -24,7 +24,7 @@ import { listening, untilAborted } from './background.js'
 import type { Running } from './background.js'
 import type { Check, Created } from './named-objects.js'
 import type { OpenService } from './open-service.js'
-import { checkSecondPass, frozen, isPromise } from './validation.js'
+import { checkSecondPass, frozen } from './validation.js'
 import type { ValidateOptions, Validator } from './validation.js'
 
 /** The options of {@link Shared.settings}: the initial value, and validation. */

@@ -4,7 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import { escaped } from '../core/base/brief.js'
-import { isBytes, reasonOf } from '../core/base/kind.js'
+import { isBytes, isPromise, reasonOf } from '../core/base/kind.js'
 import { badArguments, describe } from '../app/api/arguments.js'
 import { handled } from '../app/api/deferred.js'
 import { refusalError } from '../app/api/refusal.js'
@@ -220,10 +220,6 @@ function outcomeOf<T>(
     if (/synchronous parse/i.test(message)) return outcome
     throw Object.assign(refusedBySchema([{ message }]), { cause })
   }
-}
-
-export function isPromise<T>(value: T | Promise<T>): value is Promise<T> {
-  return typeof (value as Partial<Promise<T>> | null | undefined)?.then === 'function'
 }
 
 function synchronous<T>(result: T | Promise<T>): T {

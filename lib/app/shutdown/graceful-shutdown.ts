@@ -3,6 +3,7 @@
  * cleanup, and exits.
  */
 import { inspect } from 'node:util'
+import { isPromise } from '../../core/base/kind.js'
 import {
   badArguments,
   checkBoolean,
@@ -157,9 +158,9 @@ export function gracefulShutdown(
   if (delay !== undefined) checkDuration('delay', delay, 0, TIMEOUT_MS_MAX)
   checkBoolean('closeSockets', closeSockets)
   if (cleanup !== undefined) checkFunction("option 'cleanup'", cleanup)
-  const isPromise = typeof (shared as Partial<PromiseLike<unknown>> | null)?.then === 'function'
+  const isOpening = isPromise(shared)
   const registration: Registration = {
-    session: isPromise ? undefined : sessionOf(shared),
+    session: isOpening ? undefined : sessionOf(shared),
     timeoutMs: drainTimeoutMs({ timeout }),
     delayMs: delay,
     cleanup: cleanup && bindContext(cleanup),
@@ -167,7 +168,7 @@ export function gracefulShutdown(
   }
   const shutdown = ((globalThis as { [SHUTDOWN]?: Shutdown })[SHUTDOWN] ??= new Shutdown())
   shutdown.add(registration)
-  if (isPromise) {
+  if (isOpening) {
     // The program gets the error of `open` where it awaits the promise.
     void Promise.resolve(shared).then(
       (opened) => shutdown.opened(registration, sessionOf(opened)),

@@ -31,3 +31,8 @@ export function codeOf(thrown: unknown): string | undefined {
 export function isMarked(value: unknown, mark: symbol): boolean {
   return typeof value === 'object' && value !== null && mark in value
 }
+
+/** True for anything that `await` waits for, such as a promise of another realm or library. */
+export function isPromise(value: unknown): value is PromiseLike<unknown> {
+  return typeof (value as Partial<PromiseLike<unknown>> | null | undefined)?.then === 'function'
+}

@@ -10,7 +10,7 @@
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import type { Deferred } from '../../app/api/deferred.js'
 import { explain } from '../../core/base/explanation.js'
-import { codeOf } from '../../core/base/kind.js'
+import { codeOf, isPromise } from '../../core/base/kind.js'
 import { onAbort } from '../../app/api/abort.js'
 import { badArguments, checkPath, checkSignal, describe } from '../../app/api/arguments.js'
 import { handled } from '../../app/api/deferred.js'
@@ -29,8 +29,9 @@ const SESSION_END_CODES: readonly (string | undefined)[] = [
 /** @throws TypeError (`BAD_ARGUMENTS`) if the value is not a session. */
 export function checkSession(session: unknown): void {
   if (isCoordinator(session)) return checkSameVersion(session)
-  const isPromise = typeof (session as Partial<Promise<unknown>> | undefined)?.then === 'function'
-  const found = isPromise ? 'a promise: await join() or connect() first' : describe(session)
+  const found = isPromise(session)
+    ? 'a promise: await join() or connect() first'
+    : describe(session)
   throw badArguments(`the first argument of a recipe must be a session, not ${found}`)
 }
 

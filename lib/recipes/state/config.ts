@@ -7,7 +7,7 @@
 import { throwIfAborted } from '../../app/api/abort.js'
 import { escaped } from '../../core/base/brief.js'
 import { explain } from '../../core/base/explanation.js'
-import { codeOf } from '../../core/base/kind.js'
+import { codeOf, isPromise } from '../../core/base/kind.js'
 import {
   badArguments,
   checkBoolean,
@@ -369,8 +369,7 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
         const result = change(value)
         // An asynchronous `change` must not block the session's later updates, because it may be
         // waiting for one of them.
-        if (typeof (result as Partial<Promise<T>> | null | undefined)?.then === 'function')
-          release()
+        if (isPromise(result)) release()
         return result
       }
       for (let attempts = 1; ; attempts++) {

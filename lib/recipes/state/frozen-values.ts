@@ -4,6 +4,7 @@
  * whose function changes its argument is repeated with a copy, and a write that may have lost such
  * an assignment causes a warning. The option `clone` needs neither.
  */
+import { isPromise } from '../../core/base/kind.js'
 import { throwIfAborted } from '../../app/api/abort.js'
 import { checkValueSize } from '../../app/api/value-size.js'
 import { warnOnce } from '../../app/api/warning.js'
@@ -131,8 +132,7 @@ function settle(
   } catch (error) {
     return onError(error)
   }
-  const isThenable = typeof (result as Partial<PromiseLike<unknown>> | null)?.then === 'function'
-  return isThenable ? Promise.resolve(result).then(onResult, onError) : onResult(result)
+  return isPromise(result) ? Promise.resolve(result).then(onResult, onError) : onResult(result)
 }
 
 function isSameJson(left: unknown, right: unknown): boolean {
