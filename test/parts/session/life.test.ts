@@ -144,6 +144,20 @@ test('each of many new sessions gets a first heartbeat without repeating all the
   t.true(beaten.length < 5 * ids.length, `${beaten.length} heartbeats`)
 })
 
+test('a new session with a short timeout stays connected among many with a long one', async (t) => {
+  const { clock, replica, handle } = await openScene()
+  for (let count = 0; count < 200; count++) await handle.openSession()
+  const short = await handle.openSession({ timeout: 600 })
+  const seen = states(short)
+  for (let passedMs = 0; passedMs < 3 * short.timeout; passedMs += 100) {
+    clock.advance(100)
+    await tick()
+    replica.confirm([short.id])
+  }
+  t.deepEqual(seen, [])
+  t.true(short.alive)
+})
+
 test('a new leader gets a heartbeat at once, not only at the next interval', async (t) => {
   const { clock, replica, session } = await openScene()
   replica.look()

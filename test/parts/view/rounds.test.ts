@@ -4,8 +4,8 @@ import { Heartbeats } from '../../../lib/app/view/heartbeats.js'
 import { SyncRounds } from '../../../lib/app/view/sync-rounds.js'
 import { VirtualClock } from '../session/virtual-clock.js'
 
-/** A View with that many sessions, whose timeouts are 6 and 9 s, after its first heartbeat. */
-function beating(count: number) {
+/** A View with one session, whose timeout is 6 s, after its first heartbeat. */
+function beating() {
   const [clock, sessions, sent] = [new VirtualClock(), new Map<number, never>(), [] as number[]]
   const heartbeats = new Heartbeats(clock, sessions, (_, ids) => sent.push(ids.length))
   const refreshed = new Set<number>()
@@ -21,30 +21,13 @@ function beating(count: number) {
     sessions.set(core.id, core as never)
     heartbeats.onOpened(core as never)
   }
-  for (let index = 0; index < count; index++) open(index === 0 ? 6000 : 9000)
+  open(6000)
   heartbeats.tickIfDue()
   return { clock, sessions, heartbeats, sent, refreshed, open }
 }
 
-test('among more than 32 sessions, a new one that fits the timer gets a heartbeat of its own', (t) => {
-  for (const [count, timeoutMs, leaseUntil, covered] of [
-    [31, 6000, Infinity, 32],
-    [32, 6000, 2001, 1],
-    [32, 9000, Infinity, 1],
-    [32, 5999, Infinity, 33],
-    [32, 9001, Infinity, 33],
-    [32, 6000, 2000, 33],
-  ] as const) {
-    const { heartbeats, sent, open } = beating(count)
-    open(timeoutMs, leaseUntil)
-    heartbeats.tickIfDue()
-    heartbeats.tickIfDue()
-    t.deepEqual(sent, [count, covered])
-  }
-})
-
 test('the timer of heartbeats also fires at the end of a lease, and ends with the sessions', (t) => {
-  const { clock, sessions, heartbeats, sent, refreshed, open } = beating(1)
+  const { clock, sessions, heartbeats, sent, refreshed, open } = beating()
   open(9000, 1500)
   heartbeats.tickIfDue()
   heartbeats.stopIfIdle()
