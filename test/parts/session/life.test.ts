@@ -332,6 +332,25 @@ test('an aborted opening rejects with the reason; if its request was sent, the n
   t.is(view.sessionCount, 0)
 })
 
+test('an opening counts as pending only while its caller waits for it', async (t) => {
+  const { replica, handle, view } = scene()
+  replica.holdsRequests = true
+  replica.lead()
+  const controller = new AbortController()
+  const aborted = handle.openSession({ signal: controller.signal })
+  const awaited = handle.openSession()
+  await tick()
+  t.deepEqual([replica.requests.length, view.pending], [2, 2])
+  controller.abort(new Error('given up'))
+  await t.throwsAsync(aborted, { message: 'given up' })
+  t.is(view.pending, 1)
+  replica.holdsRequests = false
+  replica.lead()
+  await awaited
+  await tick()
+  t.is(view.pending, 0)
+})
+
 test('with `readOnly` a session can be used before it is committed, suspended and with id 0', async (t) => {
   const { replica, handle } = scene({ readOnly: true })
   const opening = handle.openSession()
