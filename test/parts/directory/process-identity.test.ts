@@ -17,7 +17,7 @@ function identityOf(pid: number): ProcessIdentity {
 }
 
 function start(t: ExecutionContext, ...args: string[]): ChildProcess {
-  const child = spawn('sh', ['-c', ...args], { stdio: ['ignore', 'pipe', 'ignore'] })
+  const child = spawn('sh', ['-c', ...args], { stdio: ['pipe', 'pipe', 'ignore'] })
   t.teardown(() => child.kill('SIGKILL'))
   return child
 }
@@ -53,6 +53,14 @@ onLinux('a stopped process is not dead', async (t) => {
     await new Promise((resolve) => setImmediate(resolve))
   }
   t.false(isGone(identity))
+})
+
+onLinux('a living process is not gone, whatever its name contains', async (t) => {
+  // In /proc/<pid>/stat, this name looks like the end of a name and the state of a zombie.
+  const child = start(t, 'printf "a) Z (b" > /proc/$$/comm; echo; read line')
+  await once(child.stdout!, 'data')
+  t.is(readFileSync(`/proc/${child.pid}/comm`, 'utf8'), 'a) Z (b\n')
+  t.false(isGone(identityOf(child.pid!)))
 })
 
 onLinux('a process that reuses a pid is not mistaken for the dead one', (t) => {
