@@ -279,6 +279,20 @@ function checkEnds(check: Check): void {
     await two.host.until(() => two.host.frames.join('') === 'abcdef')
   })
 
+  check('the last frames arrive before the peer sees the link go down', async (t, bench) => {
+    const one = await bench.start(1)
+    const two = await bench.start(2)
+    const link = await one.host.linkTo(2)
+    await two.host.linkTo(1)
+    // TLS sends all frames but the first in an immediate. After this one, the peer polls its
+    // sockets before that, as a peer in another process may at any time.
+    await immediate()
+    for (const text of ['a', 'b', 'c']) link.send(Buffer.from(text))
+    link.close('done')
+    await two.host.until(() => two.host.of('down').length > 0)
+    t.deepEqual(two.host.frames, ['a', 'b', 'c'])
+  })
+
   check('a closed link carries nothing any more', async (t, bench) => {
     const one = await bench.start(1)
     const two = await bench.start(2)
