@@ -88,6 +88,18 @@ export function name(role: Role): void {
 const FLOATING = `export async function act(): Promise<void> {}\nact()`
 const TYPE_CHECKED = 'typescript'
 
+const CAST = 'String(1 as never)\n'
+const CASTS = 'casts(no-as-never)'
+
+/** The table of older casts in the faulty project. */
+const OLD_CASTS = {
+  'test/casts/same.ts': 2,
+  'test/casts/more.ts': 1,
+  'test/casts/fewer.ts': 2,
+  'test/casts/none.ts': 1,
+  'test/casts/deleted.ts': 1,
+}
+
 /** Faults of one kind each, with the file that holds them. */
 const OTHERS: readonly (Fault & { readonly file: string })[] = [
   {
@@ -120,6 +132,19 @@ const OTHERS: readonly (Fault & { readonly file: string })[] = [
     source: 'export const value: any = 1',
     rule: `${TYPE_CHECKED}(no-explicit-any)`,
   },
+  ...[
+    { name: '`as never` in the library', file: 'lib/shell/host/cast.ts', source: CAST },
+    { name: '`as never` in a test', file: 'test/casts/new.ts', source: CAST },
+    { name: '`<never>`', file: 'test/casts/angle.ts', source: 'String(<never>1)' },
+    { name: '`as (never)`', file: 'test/casts/wrapped.ts', source: 'String(1 as (\nnever))' },
+    { name: '`as never` beside an older one', file: 'test/casts/more.ts', source: CAST + CAST },
+    { name: 'an allowance of casts that is too high', file: 'test/casts/fewer.ts', source: CAST },
+    {
+      name: 'an allowance for a file without casts',
+      file: 'test/casts/none.ts',
+      source: 'String(1)',
+    },
+  ].map((fault) => ({ ...fault, rule: CASTS })),
   {
     name: 'ts-ignore',
     file: 'lib/shell/host/ignore.ts',
@@ -290,6 +315,8 @@ const ALLOWED: Readonly<Record<string, string>> = {
     'class Own {}\nexport const isOwn = (value: unknown): boolean => value instanceof Own',
   'lib/cli/print.ts': "console.log('here')\nprocess.exit(1)",
   'lib/core/zab/waits.ts': `export function waits(): void {\n${'  long()\n'.repeat(68)}}`,
+  'test/casts/same.ts': CAST + CAST,
+  'test/casts/no-cast.ts': "export const endless = new Promise<never>(() => 'was never sent')",
   'test/zab/any.ts':
     "import '../../lib/core/zab/sample.js'\nimport '../../lib/app/session/sample.js'\nimport 'node:fs'",
 }
@@ -303,7 +330,7 @@ let report: Report = new Map()
 test.before(async () => {
   project = mkdtempSync(join(tmpdir(), 'vivarium-lint-'))
   symlinkSync(join(root, 'node_modules'), join(project, 'node_modules'), 'junction')
-  const rules = ['layers', 'errors', 'comments'].map((name) => `.build/${name}.js`)
+  const rules = ['layers', 'errors', 'comments', 'casts'].map((name) => `.build/${name}.js`)
   for (const name of [
     '.oxlintrc.json',
     '.oxfmtrc.json',
@@ -341,6 +368,10 @@ for (const { name, file, rule } of OTHERS) {
   })
 }
 
+withCompiler('refused: an allowance of casts for a deleted file', (t) => {
+  t.deepEqual(rulesOf('.build/casts.js'), [CASTS])
+})
+
 withCompiler('the linter does not report allowed code', (t) => {
   for (const file of Object.keys(ALLOWED)) t.deepEqual(rulesOf(file), [], file)
 })
@@ -359,6 +390,7 @@ function plantAll(): void {
   for (const folder of PURE) {
     for (const { name, source } of IMPURITIES) plant(`lib/${folder}/impure-${name}.ts`, source)
   }
+  plant('.build/as-never.json', JSON.stringify(OLD_CASTS))
   for (const { file, source } of OTHERS) plant(file, source)
   for (const [file, source] of Object.entries(ALLOWED)) plant(file, source)
 }
