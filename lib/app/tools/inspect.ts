@@ -17,7 +17,7 @@ import type { Contents } from '../../shell/storage/recovery.js'
 import { StorageError } from '../../shell/storage/storage-error.js'
 import { claimDirectory } from '../../shell/directory/claim.js'
 import { checkComplete, externalSocketDirOf } from '../../shell/directory/ensemble-file.js'
-import { isAnswered, isStoppedForReader } from '../../shell/directory/probe.js'
+import { isAnswered, isStoppedByLock } from '../../shell/directory/probe.js'
 import { SharedDirectory } from '../../shell/directory/shared-directory.js'
 import { isInstance } from '../../shell/directory/instance-file.js'
 
@@ -214,7 +214,7 @@ async function inspected<T>(
 ): Promise<T | string> {
   const { dir, path, lockPath } = file
   const socket = await answeringSocket(file).catch((error: unknown) => {
-    if (isError(error) && isStoppedForReader(codeOf(error.cause), lockPath)) return undefined
+    if (isError(error) && isStoppedByLock(codeOf(error.cause), lockPath)) return undefined
     throw error
   })
   if (socket !== undefined) {

@@ -15,7 +15,7 @@ import type { Answer, Query } from '../../shell/directory/query-message.js'
 import { SharedDirectory } from '../../shell/directory/shared-directory.js'
 import { lockPathOf } from '../../shell/directory/slots.js'
 import { holderOf } from '../../shell/directory/slot-holder.js'
-import { isStoppedForReader, probeError, showsNoPermission } from '../../shell/directory/probe.js'
+import { isStoppedByLock, probeError, showsNoPermission } from '../../shell/directory/probe.js'
 import {
   connectTo,
   connectErrorOf,
@@ -71,7 +71,7 @@ export class LiveDirectory {
         const path = join(directory.shortName, querySocketNameOf(id))
         const socket = connectTo(path)
         const refusal = await connectErrorOf(socket)
-        if (showsNoListener(refusal) || isStoppedForReader(refusal, lockPathOf(dir, id))) continue
+        if (showsNoListener(refusal) || isStoppedByLock(refusal, lockPathOf(dir, id))) continue
         if (!showsListener(refusal)) {
           unknown = probeError(join(dir, querySocketNameOf(id)), refusal)
           // The socket of another user must not hide the replicas that answer.

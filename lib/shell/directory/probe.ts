@@ -67,11 +67,10 @@ export function showsNoPermission(refusal: string | undefined): boolean {
 }
 
 /**
- * True if this user may not connect to a socket of the slot, but its lock file is free. That is
- * enough for a caller that only reads: a user without write permission may examine the files that a
- * crash has left.
+ * True if this user may not connect to a socket of the slot, but its lock file is free. So a user
+ * may examine the files that a crash has left, and may start after another user's process.
  */
-export function isStoppedForReader(refusal: string | undefined, lockPath: string): boolean {
+export function isStoppedByLock(refusal: string | undefined, lockPath: string): boolean {
   if (!showsNoPermission(refusal)) return false
   try {
     return exists(lockPath) && !isLocked(lockPath)

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import type { ExecutionContext } from 'ava'
 import { backup } from 'vivarium/admin'
 import { canRunAs } from '../../other-user.js'
-import { eventually, temporaryDirectory } from '../../support.js'
+import { eventually, freePorts, temporaryDirectory } from '../../support.js'
 import { where } from '../../systems.js'
 import { Remote } from '../remote.js'
 import type { RemoteOptions } from '../remote.js'
@@ -62,6 +62,19 @@ for (const [uid, mode] of [
     t.is(await next.call('data', '/a'), 'of root')
     t.is(await service.close(), 0)
   })
+
+test('a listed member starts although a killed process has left a socket of root', async (t) => {
+  const dir = directory(t)
+  const listen = `tcp://127.0.0.1:${await freePorts(1)}`
+  const options = { dir, id: 1, listen, peers: { 1: listen } }
+  const first = await Remote.join(t, options, SERVICE)
+  await first.call('create', '/a', 'kept')
+  await first.kill()
+  // Releases up to 0.8.0 do not give root's sockets away.
+  fs.chownSync(join(dir, '1.life'), 0, 0)
+  const second = await Remote.join(t, options, SERVICE)
+  t.is(await second.call('data', '/a'), 'kept')
+})
 
 test('a service joins a script of root that came first, and takes over its vote', async (t) => {
   const dir = directory(t)
