@@ -37,7 +37,7 @@ export const QUEUE: ResourceType = {
   noun: 'queue',
   parentPath: '/queues',
   fetchNames: fetchQueueNames,
-  missingHint: 'An empty queue without a worker stores nothing',
+  missingHint: 'An empty queue is known only while it has a worker and no ACL hides its name',
   summary,
   show,
   actions: {
