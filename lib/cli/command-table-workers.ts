@@ -35,10 +35,13 @@ Release folders may link to the directory of a shared Unix socket. While workers
 node:fs skips its deletion, and any other deletion is undone. So no second service can take its
 path.
 
---strict-ports makes every lost port a fault: a closed one, a failed listen in a worker with no port
-and no jobs, and in a reload, a changed or random port. To close a port on purpose, close it before
-ready(), or open it afterwards. A release that changes its ports must call ready(). If the workers
-have different ports, a reload demands only their number, and those that they share.
+--strict-ports makes these a fault: any closed port, a failed listen in a worker with no port and no
+jobs, and in a reload, a random port in place of a fixed one. To close a port on purpose, close it
+before ready(), or open it afterwards. A release may still move to another port or socket.
+
+--same-ports includes --strict-ports. It also fails a reload if the new process has another port or
+socket than the old one, as after a typo. A release that moves on purpose must then call ready(). If
+the workers have different ports, a reload demands only their number, and those that they share.
 
 A worker that is blocked for 10 s causes a warning. --hang-timeout kills it, which loses its
 requests and jobs as in a crash. A debugger's breakpoint counts as a hang. Until a process has
@@ -62,7 +65,8 @@ reloads, scalings and --max-memory may have to wait for it, unless a reload or s
         help: 'env file that each new process reads; use it for --env-file',
       },
       'wait-ready': { help: "a process is ready only after ready() or process.send('ready')" },
-      'strict-ports': { help: 'a lost port makes a worker sick, and fails a reload (see above)' },
+      'strict-ports': { help: 'a closed port makes a worker sick, and fails a reload (see above)' },
+      'same-ports': { help: 'the same, and a changed port or socket fails a reload too' },
       'drain-timeout': {
         value: 'TIME',
         help: 'extra time for the jobs of a replaced or surplus worker (0)',
@@ -136,19 +140,19 @@ number lasts until vivarium start ends. Work that is cut off is named, as by rel
 the longest delay of the event loop in the last 10 s, or the length of a block that still lasts.
 RESTARTS does not count reloads. A hung worker is replaced only with --hang-timeout.
 
-The lines below the table, and offers with --json, name each worker's ports and sockets, and up to
-100 of its consumers, schedules, singletons and shards. Ports with exclusive or reusePort are not
-seen. The closing of port 0 is no fault. Nor is a port that no worker has opened yet, so use
---wait-ready after a long warm-up. With --json, problem says why a worker is sick, and is otherwise
-null.
+In a terminal, the lines below the table name each worker's ports and sockets, and up to 100 of its
+consumers, schedules, singletons and shards. A script finds them in offers with --json. Ports with
+exclusive or reusePort are not seen. The closing of port 0 is no fault. Nor is a port that no worker
+has opened yet, so use --wait-ready after a long warm-up. With --json, problem says why a worker is
+sick, and is otherwise null.
 
 The exit code is 1 if a worker is sick: it has been blocked or without a leader for 10 s, is not
 ready after a crash or --ready-timeout, was restarted with other data or three times in five
-minutes, or has exceeded --max-memory. A worker is also sick if it has closed its channel and so its
-ports, or if it takes no jobs and has closed its last port, unless another worker has taken that
-port over. A port counts once a client has connected, after 10 s, if it was open at ready(), or if
-the former process had it. With vivarium start --strict-ports, every port counts at once, and so
-does a closed channel.
+minutes, or has exceeded --max-memory. A worker is also sick if it has closed its channel to the
+primary, or if it takes no jobs and has closed its last port, unless another worker has taken that
+port over. A port that is open for less than a second is taken for a test whether it is free, and
+does not count. It counts at once if a client has connected, if it was open at ready(), if the
+former process had it, or with vivarium start --strict-ports.
 
 The exit code is 3 while no program has started. Before its first open, a program is found only if
 its directory is in use, and vivarium start knows it from --dir, --dotenv or its environment.`,

@@ -164,9 +164,10 @@ export interface CheckedWorkers {
   readonly stallMs: number
   readonly overlaps: boolean
   readonly keepsPorts: boolean
-  /** This and the next three are set only by the flags of `vivarium start`. */
+  /** This and the next four are set only by the flags of `vivarium start`. */
   readonly waitsForReady: boolean
   readonly hasStrictPorts: boolean
+  readonly needsSamePorts: boolean
   readonly drainMs: number
   readonly hangMs: number
   readonly signal: AbortSignal | undefined
@@ -238,6 +239,7 @@ export function checkWorkersOptions(options: unknown): CheckedWorkers {
     keepsPorts: given.keepPortsOpen === true,
     waitsForReady: false,
     hasStrictPorts: false,
+    needsSamePorts: false,
     drainMs: 0,
     hangMs: Infinity,
     signal: given.signal,

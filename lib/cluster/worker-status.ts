@@ -6,8 +6,8 @@ import type { Status } from '../app/session/handle.js'
  * listened on a port or called {@link ready}, the new one must do so too.
  *
  * - `starting`: the process runs, but is not ready. That includes a healthy process whose replica
- *   has lost its leader, and one that has lost its ports by closing its channel to the primary, or
- *   has closed its last port and takes no jobs.
+ *   has lost its leader, and one that has closed its channel to the primary, or its last port
+ *   without taking jobs.
  * - `ready`: the process is ready.
  * - `stopping`: the process was told to exit.
  * - `waiting`: the process has exited unexpectedly, and will be restarted after a backoff delay.

@@ -52,8 +52,10 @@ export function listWorkers(flags: Flags, output: Output): Promise<ExitCode> {
 
 function textOf(rows: readonly Row[]): string {
   const cells = rows.map((row) => Object.values(COLUMNS).map((cell) => cell(row) ?? '-'))
+  // A script may expect that only the table is printed while all workers are healthy.
+  const offers = process.stdout.isTTY ? offerLines(rows) : []
   // Two processes that overlap have one history.
-  const remarks = [...new Set([...offerLines(rows), ...rows.flatMap(remarksOn)])]
+  const remarks = [...new Set([...offers, ...rows.flatMap(remarksOn)])]
     .map((line) => `${escaped(line)}\n`)
     .join('')
   return table(Object.keys(COLUMNS), cells) + (remarks && `\n${remarks}`)

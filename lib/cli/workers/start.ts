@@ -139,7 +139,8 @@ function settingsOf(flags: Flags, envFile: EnvFile, options: OpenWorkersOptions)
       readEnvFile: () => withDirectory(flags, envFile.readForProcess()),
     },
     waitsForReady: isSet(flags, 'wait-ready'),
-    hasStrictPorts: isSet(flags, 'strict-ports'),
+    hasStrictPorts: isSet(flags, 'strict-ports') || isSet(flags, 'same-ports'),
+    needsSamePorts: isSet(flags, 'same-ports'),
     drainMs: durationOf(flags, 'drain-timeout', 0) ?? checked.drainMs,
     hangMs: durationOf(flags, 'hang-timeout', HANG_MS_MIN) ?? checked.hangMs,
   }

@@ -10,7 +10,7 @@ import type { Report } from '../report.js'
 import { among, without } from './offers.js'
 import type { Offers } from './offers.js'
 
-/** The process serves if the first three are `undefined`. */
+/** The process serves if all three are `undefined`. */
 export interface Condition {
   /** Why it is still starting. */
   readonly missing: string | undefined
@@ -18,8 +18,6 @@ export interface Condition {
   readonly awaited: string | undefined
   /** Why it is broken. It is not restarted for that. */
   readonly fault: string | undefined
-  /** What the operator should know, although the program may have meant it. */
-  readonly doubt: string | undefined
 }
 
 export interface Observed {
@@ -57,9 +55,6 @@ export function conditionOf(observed: Observed, expected: Expected, flags: Flags
     missing: missingOf(observed, expected.demand, flags),
     awaited: observed.report.serves === true ? undefined : expected.pending?.[0],
     fault: faultOf(observed, expected, flags),
-    doubt: isOnlyDisconnected(observed.offers, flags)
-      ? 'has closed its channel to the primary, which can no longer tell whether it works'
-      : undefined,
   }
 }
 
@@ -96,10 +91,10 @@ function lackOf({ offers, serves, isExcused }: Observed, demand?: Demand): strin
     return 'it listens on a random port instead of a fixed one: is a variable such as PORT missing?'
   const others = offers.hasAnnounced ? [] : without(demand.ports, offers.open)
   if (others.length === 0) return undefined
-  return `it does not listen on ${others.join(' and ')}, which --strict-ports requires. If that is on purpose, call ready()`
+  return `it does not listen on ${others.join(' and ')}, which --same-ports requires. If that is on purpose, call ready()`
 }
 
-/** A process without a port can do its work without the channel. */
+/** A process without a port can do its work without the channel, so it fails no replacement. */
 function isOnlyDisconnected(offers: Offers, { hasStrictPorts }: Flags): boolean {
   const hadPort = offers.hasListened || offers.expected.length > 0
   return offers.child?.isConnected === false && !hadPort && !hasStrictPorts
@@ -111,7 +106,8 @@ function faultOf(
   flags: Flags,
 ): string | undefined {
   const { hasStrictPorts } = flags
-  if (offers.child?.isConnected === false && !isOnlyDisconnected(offers, flags))
+  const isTolerated = formerCount !== undefined && isOnlyDisconnected(offers, flags)
+  if (offers.child?.isConnected === false && !isTolerated)
     return 'it has closed its channel to the primary'
   // A process that has other work may close a port on purpose.
   const isIdle = offers.child?.portCount === 0 && report.takesJobs !== true

@@ -3,15 +3,17 @@
  * as in messages: `port 8080`, `the socket /run/web.sock`, or `the consumer of /queues/mails`.
  *
  * A program may open a port only to see whether it is free. So a port is *confirmed* only by a
- * client's connection, by `CONFIRMED_MS`, by the program's announcement, by the former process, or
- * by `--strict-ports`. The closing of any other port is forgotten.
+ * client's connection, by staying open, by the program's announcement, by the former process, or by
+ * `--strict-ports`. The closing of any other port is forgotten.
  */
 import { NO_REPLICA } from '../report.js'
 import type { Report } from '../report.js'
 import type { WorkerProcess } from './machine.js'
 
-/** A port that stays open for this long belongs to no single task. */
-const CONFIRMED_MS = 10_000
+/** A port that stays open for this long is no test for a free port. */
+const CONFIRMED_MS = 1000
+/** A further port that opens after the start and stays for this long belongs to no single task. */
+const EXTRA_CONFIRMED_MS = 10_000
 
 export class Offers {
   child: WorkerProcess | undefined
@@ -123,7 +125,8 @@ export class Offers {
     this.#kept = this.kept
     for (const [port, openedAt] of this.#openedAt) {
       const isOpen = this.open.includes(port)
-      if (isOpen && now - openedAt < CONFIRMED_MS) continue
+      const confirmedMs = this.#kept.includes(port) ? CONFIRMED_MS : EXTRA_CONFIRMED_MS
+      if (isOpen && now - openedAt < confirmedMs) continue
       this.#openedAt.delete(port)
       if (!isOpen) continue
       this.#kept = union(this.#kept, [port])

@@ -158,9 +158,7 @@ export class Pool {
         this.offers.servingPeak = Math.max(this.offers.servingPeak - 1, 0)
         this.#onChange(worker)
       }
-      const { fault, doubt } = state === 'ready' ? this.conditionOf(worker) : {}
-      if (doubt !== undefined && ++process.doubtChecks === FAULT_CHECKS)
-        this.#context.notify('note', `worker ${number} ${doubt}`)
+      const fault = state === 'ready' ? this.conditionOf(worker).fault : undefined
       if (fault === undefined && process.faultChecks === 0) continue
       process.faultChecks = fault === undefined ? 0 : process.faultChecks + 1
       if (process.faultChecks === FAULT_CHECKS)

@@ -34,8 +34,6 @@ export class SupervisedProcess {
   isExcused = false
   /** The number of periodic checks in a row that have found it broken. */
   faultChecks = 0
-  /** The number of periodic checks that have had a doubt. */
-  doubtChecks = 0
   /** Monotonic time in ms since which a replacement has found it broken. */
   faultSince: number | undefined
   /** True if it was told to stop, so that its exit is no death. */

@@ -184,11 +184,12 @@ export class SupervisedWorker {
     this.onChange()
   }
 
-  #demandWith(ports: readonly string[]): Demand {
+  #demandWith(commonPorts: readonly string[]): Demand {
+    const { hasStrictPorts, needsSamePorts } = this.#context.settings
     const { serves, offers } = this.process
     const { portCount, open, lackingCount: lacking } = offers
-    if (!this.#context.settings.hasStrictPorts)
-      return { serves, portCount, fixedCount: 0, ports: [] }
+    if (!hasStrictPorts) return { serves, portCount, fixedCount: 0, ports: [] }
+    const ports = needsSamePorts ? commonPorts : []
     // After a crash, the process may still lack some of the worker's ports.
     return { serves, portCount: portCount + lacking, fixedCount: open.length + lacking, ports }
   }

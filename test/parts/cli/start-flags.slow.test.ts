@@ -65,7 +65,10 @@ test('each flag of `start` reaches the workers, and has the default of the help'
   const plain = await settingsOf({}, 'app', '-x')
   t.like(plain, { overlaps: true, waitsForReady: false, drainMs: 0, hangMs: Infinity })
   t.false(plain.hasStrictPorts)
-  t.true((await settingsOf({ 'strict-ports': true }, 'app')).hasStrictPorts)
+  for (const flag of ['strict-ports', 'same-ports']) {
+    const expected = { hasStrictPorts: true, needsSamePorts: flag === 'same-ports' }
+    t.like(await settingsOf({ [flag]: true }, 'app'), expected, flag)
+  }
   t.like(plain.program, { exec: `${root}/app`, isRelative: true, cwd: root, args: ['-x'] })
   t.like(plain.program, { uptimeMsMin: 3000, restartDelayMsMax: 50, memoryBytesMax: undefined })
   t.deepEqual(

@@ -1,6 +1,7 @@
 /**
  * With real processes: a reload that succeeds leaves a service that works, also after a restart.
  */
+import { spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import test from 'ava'
 import { Child, eventually, freePorts } from '../../support.js'
@@ -208,7 +209,11 @@ test.serial('the commands show what a worker offers, and name a lost queue', asy
   release('a')
   await start('--dir', data)
   const line = `worker 1 of service: port ${port}, the consumer of /queues/jobs\n`
-  await eventually('the list', async () => (await run('workers')).stdout.endsWith(line), HANG_MS)
+  const asTerminal = ['--import', 'data:text/javascript,process.stdout.isTTY=true']
+  const listInTerminal = (): string =>
+    String(spawnSync(process.execPath, [...asTerminal, COMMAND, 'workers', '--dir', data]).stdout)
+  await eventually('the list', () => listInTerminal().endsWith(line), HANG_MS)
+  t.regex((await run('workers')).stdout, /^NAME .*\nservice .*\n$/, 'a script gets only the table')
 
   const withoutQueue = service('b', 'ready()').replace("shared.queue('jobs').work", 'void ')
   release('b', `import { ready } from 'vivarium/cluster'${withoutQueue}`)

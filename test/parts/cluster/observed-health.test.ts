@@ -73,7 +73,7 @@ test.serial('by default, a release may move to a random port', async (t) => {
 
 test.serial('by default, a worker without jobs is sick when its last port closes', async (t) => {
   const workers = await started(t, web, { overlap: true, readyTimeout: 20_000 }, {})
-  await workers.advance(10_000)
+  await workers.advance(1000)
   workers.child().ports = []
   t.deepEqual(problems(workers), ['it no longer listens on port 80 and port 81'])
   workers.program = (child) => (web(child).ports = [])
@@ -124,7 +124,7 @@ test.serial('a reload fails if a new process closes a port, and names a changed 
     'worker 1 does not serve: it has closed port 80. If that is on purpose, close it before the first call of ready()'
   await workers.msOf(t.throwsAsync(workers.supervisor.restart(), { message }))
   t.deepEqual(workers.stopped, [2])
-  workers.program = (child) => child.say({ serves: true }).listen('port 81').listen('port 82')
+  workers.program = (child) => child.say().listen('port 81').listen('port 82')
   await workers.msOf(workers.supervisor.restart())
   t.is(workers.notices.at(-1), 'note: no worker listens on port 80 any more')
   t.deepEqual(problems(workers), [null])
@@ -274,7 +274,7 @@ test.serial('ports that belong to one process or one task are not expected later
 })
 
 test.serial('a release that adds a port takes over when it has the old one too', async (t) => {
-  const workers = await started(t, (child) => child.say().listen('port 80'), { overlap: true }, {})
+  const workers = await started(t, (child) => child.say().listen('port 80'), { overlap: true })
   workers.program = (child) => child.say().listen('port 81')
   const reloaded = workers.supervisor.restart()
   await workers.advance(9000)

@@ -8,6 +8,7 @@ type Program = (child: ScriptedProcess) => unknown
 
 const MAILS = 'the consumer of /queues/mails'
 const STRICT = { hasStrictPorts: true }
+const SAME = { ...STRICT, needsSamePorts: true }
 
 function started(t: ExecutionContext, program: Program, flags = {}, workers = 1) {
   const options = { workers, overlap: true, readyTimeout: 20_000 }
@@ -81,7 +82,7 @@ test.serial('a test in one worker does not excuse another one from its port', as
 
 for (const [evidence, confirm] of Object.entries<(site: ScriptedWorkers) => unknown>({
   'a client has connected': (site) => site.child().events.onConnection('port 80'),
-  'it was open for ten seconds': (site) => site.advance(9000),
+  'it was open for a second': (site) => site.advance(1000),
   'the program has announced that it is ready': (site) => site.child().events.onReadyMessage(),
   'the process before a reload had it': reload,
   'the process before a crash had it': (site) => {
@@ -128,30 +129,34 @@ test.serial('a port that was tested before another one must stay open later', as
   t.deepEqual(problems(site), ['it no longer listens on port 80'])
 })
 
-test.serial('a closed channel makes a worker sick only if that closes a port', async (t) => {
-  const disconnecting = (program: Program) => (child: ScriptedProcess) => {
-    program(child)
-    Object.assign(child, { isConnected: false, ports: [] })
-  }
-  const site = await started(
-    t,
-    disconnecting((child) => child.say({ isPinged: false })),
-  )
-  await site.advance(5000)
-  t.deepEqual(problems(site), [null])
-  t.deepEqual(site.notices, [
-    'note: worker 1 has closed its channel to the primary, which can no longer tell whether it works',
-  ])
-  await t.notThrowsAsync(reload(site))
-  for (const [program, flags] of [
-    [listening('port 80'), {}],
-    [(child: ScriptedProcess) => child.say({ serves: true }).listen('port 80'), {}],
-    [working(MAILS), STRICT],
-  ] as const)
-    t.deepEqual(problems(await started(t, disconnecting(program), flags)), [
-      'it has closed its channel to the primary',
+test.serial(
+  'a closed channel makes a worker sick, but fails no reload if it had no port',
+  async (t) => {
+    const disconnecting = (program: Program) => (child: ScriptedProcess) => {
+      program(child)
+      Object.assign(child, { isConnected: false, ports: [] })
+    }
+    const site = await started(
+      t,
+      disconnecting((child) => child.say({ isPinged: false })),
+    )
+    await site.advance(5000)
+    t.deepEqual(problems(site), ['it has closed its channel to the primary'])
+    t.like(site.supervisor.status(), [{ state: 'starting' }])
+    t.deepEqual(site.notices, [
+      'note: worker 1 is not ready: it has closed its channel to the primary',
     ])
-})
+    await t.notThrowsAsync(reload(site))
+    for (const [program, flags] of [
+      [listening('port 80'), {}],
+      [(child: ScriptedProcess) => child.say({ serves: true }).listen('port 80'), {}],
+      [working(MAILS), STRICT],
+    ] as const)
+      t.deepEqual(problems(await started(t, disconnecting(program), flags)), [
+        'it has closed its channel to the primary',
+      ])
+  },
+)
 
 test.serial('a reload waits for a queue of the old process', async (t) => {
   const site = await started(t, working(MAILS))
@@ -185,15 +190,23 @@ test.serial('a rollback to a version that reports no work loses no queue', async
   t.deepEqual([await reload(site), site.notices], [500, []])
 })
 
-test.serial('with --strict-ports, only a call of ready() may replace a port', async (t) => {
+test.serial('with --strict-ports, a release may move to another port', async (t) => {
+  const site = await started(t, listening('port 80'), STRICT)
+  site.program = listening('port 81')
+  await reload(site)
+  t.is(site.notices.at(-1), 'note: no worker listens on port 80 any more')
+  t.deepEqual(problems(site), [null])
+})
+
+test.serial('with --same-ports, only a call of ready() may replace a port', async (t) => {
   // The second worker has no port.
   const only = (port: string, serves?: true) => (child: ScriptedProcess) =>
     child.pid === 2 ? child.say() : child.say({ serves }).listen(port)
   for (const workers of [1, 2]) {
-    const site = await started(t, only('the socket /a'), STRICT, workers)
+    const site = await started(t, only('the socket /a'), SAME, workers)
     await site.advance(10_000)
     site.program = listening('the socket /b')
-    const message = /not listen on the socket \/a, which --strict-ports requires/
+    const message = /not listen on the socket \/a, which --same-ports requires/
     await site.msOf(t.throwsAsync(site.supervisor.restart(), { message }))
     t.deepEqual(site.stopped, [workers + 1])
     site.program = only('the socket /b', true)
@@ -232,9 +245,14 @@ test.serial('the ten seconds of a task’s port begin anew each time that it ope
 })
 
 test.serial('a tested port does not count as lost when the channel closes later', async (t) => {
-  const site = await started(t, (child) => probe(child.say()))
+  const program: Program = (child) => probe(child.say({ isPinged: false }))
+  const options = { workers: 1, overlap: true, readyTimeout: 20_000, minUptime: 3000 }
+  const site = await Object.assign(new ScriptedWorkers(t, options), { program }).started()
+  const reloaded = site.supervisor.restart()
+  await site.advance(2000)
   site.child().isConnected = false
-  t.deepEqual(problems(site), [null])
+  await site.msOf(reloaded)
+  t.deepEqual(site.stopped, [1])
 })
 
 test.serial('a failed listen is forgotten when another one succeeds', async (t) => {

@@ -18,7 +18,7 @@ export interface Outcome {
   readonly counts: ReadonlyMap<string, number>
 }
 
-/** `strict` has the flag `--strict-ports`. */
+/** `strict` has the flag `--same-ports`, which includes `--strict-ports`. */
 export const MODES = ['default', 'strict'] as const
 export type Mode = (typeof MODES)[number]
 
@@ -48,6 +48,7 @@ function worldOf(random: Random, mode: Mode): World {
   const world = new World(random.fork('world'), options, {
     waitsForReady: random.chance(0.4),
     hasStrictPorts: mode === 'strict',
+    needsSamePorts: mode === 'strict',
     drainMs: random.pick([0, 60_000]),
     hangMs: random.pick([Infinity, Infinity, 4000, 15_000, 40_000]),
   })

@@ -19,7 +19,7 @@ const STEP_MS = 100
 
 export type Signal = Order | { act: 'terminate' } | { act: 'kill' }
 export type Flags = Partial<
-  Pick<CheckedWorkers, 'waitsForReady' | 'hasStrictPorts' | 'drainMs' | 'hangMs'>
+  Pick<CheckedWorkers, 'waitsForReady' | 'hasStrictPorts' | 'needsSamePorts' | 'drainMs' | 'hangMs'>
 >
 
 export interface Observer {
