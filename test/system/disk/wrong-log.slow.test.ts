@@ -30,6 +30,12 @@ test('two of three replicas with wrong logs are restored by the third', async (t
   const remotes = await Promise.all([1, 2, 3].map((id) => Remote.join(t, listed(dir, id))))
   const [keeper, ...others] = await sorted(remotes)
   await keeper.call('create', '/a', 'kept')
+  // A follower can apply a txn before its disk has it. So each must acknowledge a later write.
+  for (const remote of others) {
+    remote.stop()
+    await keeper.call('create', `/without-${remote.id}`, '')
+    remote.continue()
+  }
   await agreed(remotes)
   await Promise.all(others.map((remote) => remote.kill()))
   for (const { id } of others) garbleLog(dir, id)
