@@ -616,7 +616,8 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
 
   /**
    * Limits the number of znodes or the bytes of data in a subtree. An omitted limit keeps its
-   * value, and −1 removes a limit. Only `hardCount` and `hardBytes` are enforced.
+   * value, and −1 removes a limit. Only `hardCount` and `hardBytes` are enforced. They are exact,
+   * so a full quota also stops the workers of a queue, unless you set {@link QuotaLimits.reserve}.
    *
    * As in ZooKeeper, quotas are stored below `/zookeeper/quota`, where everybody may write unless
    * you set an ACL. There, `<path>/zookeeper_limits` has the limits, and `zookeeper_stats` beside
@@ -625,8 +626,8 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
    * @throws ZooKeeperError `NO_NODE` if the znode does not exist; `BAD_ARGUMENTS` if an ancestor or
    *   a descendant has a quota, because quotas cannot be nested. The message names the other quota,
    *   by its path in the whole tree even in a namespace.
-   * @throws TypeError (`BAD_ARGUMENTS`) for the root, for `/zookeeper` and its subtree, or if no
-   *   limit is given.
+   * @throws TypeError (`BAD_ARGUMENTS`) for the root, for `/zookeeper` and its subtree, or if
+   *   neither a limit nor `reserve` is given.
    */
   abstract setQuota(path: string, limits: QuotaLimits, options?: RequestOptions): Promise<void>
 

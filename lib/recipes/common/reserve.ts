@@ -39,8 +39,9 @@ export async function withReserve<T>(
 }
 
 /**
- * Like `withReserve`, but the retry may also exceed a hard quota (core/protocol/quota-reserve.ts).
- * This is only for writes without which a queue cannot drain, and which add only temporary data.
+ * Like `withReserve`, but the retry may also exceed a hard quota that has a reserve
+ * (core/protocol/quota-reserve.ts). This is only for writes without which a queue cannot drain, and
+ * which add only temporary data.
  */
 export function withQuotaReserve<T>(
   parent: string,

@@ -41,11 +41,12 @@ test('a wrong line of an export is named with its place and its fault', async (t
     [{ sequence: 0.5 }, `"sequence" ${natural} 0.5`],
     [{ due: '1' }, `"due" ${natural} "1"`],
     [{ quota: [] }, 'expected an object in braces, found an array'],
+    [{ quota: { reserve: 1 } }, '"reserve" must be true or false, not 1'],
     [{ quota: null }, 'expected an object in braces, found null'],
     [{ quota: { hardBytes: -1 } }, `"hardBytes" ${natural} -1`],
     [
       { quota: { x: 1 } },
-      'unknown field "x"; expected count, bytes, hardCount, hardBytes, enforced',
+      'unknown field "x"; expected count, bytes, hardCount, hardBytes, reserve, enforced',
     ],
     [
       { acl: Array.from({ length: 10_000 }, () => 0) },

@@ -2,14 +2,7 @@
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { op } from '../../../lib/index.js'
-import {
-  bury,
-  fail,
-  oneVoter,
-  permit,
-  refuseQuotaReserve,
-  work,
-} from '../recipes/queue/small-state.js'
+import { bury, fail, oneVoter, permit, work } from '../recipes/queue/small-state.js'
 import { logged } from './support.js'
 
 async function start(t: ExecutionContext) {
@@ -181,7 +174,6 @@ test.serial('a worker logs the crashes of its jobs and the errors that stop it',
   const failLater = (data: Buffer) => zk.sync().then(() => fail(data))
   await t.throwsAsync(queue.consume(failLater, { concurrency: 2 }), { message: 'first' })
   await zk.setQuota('/q', { hardCount: 1 })
-  refuseQuotaReserve(zk)
   await t.throwsAsync(queue.consume(fail))
   for (const text of [
     "job 'a' is given up: 1 process has died while processing this item",

@@ -14,7 +14,7 @@ import { ZooKeeperError } from '../../../core/protocol/zookeeper-error.js'
 import { NO_LIMITS, parseLimits } from '../../../core/tree/quotas.js'
 import { QUOTA_PATH } from '../../../core/tree/system-nodes.js'
 import type { Znode } from '../../../core/tree/znode.js'
-import { badArguments, checkOptions, describe } from '../../api/arguments.js'
+import { badArguments, checkBoolean, checkOptions, describe } from '../../api/arguments.js'
 import { namesOf } from '../../../core/base/option-set.js'
 import type { OptionSet } from '../../../core/base/option-set.js'
 import { nothing } from '../../api/outcome.js'
@@ -25,10 +25,6 @@ import { Namespace } from './namespace.js'
  * The limits of a subtree, for `setQuota`. A soft limit is only displayed. A hard limit rejects
  * every write that would exceed it with `QUOTA_EXCEEDED`. Each limit is a non-negative integer, or
  * −1 to remove it. An omitted limit keeps its value.
- *
- * The workers of a queue can exceed a hard limit by a reserve of 1,000 znodes and 64 KiB, so that
- * they can empty the queue. Any client that may write in the subtree can use that reserve too, and
- * each new leader grants it again. So a quota is no defence against a hostile writer.
  */
 export interface QuotaLimits {
   /** Soft limit on the number of znodes, including the znode with the quota. It is not enforced. */
@@ -44,6 +40,21 @@ export interface QuotaLimits {
    * Hard limit on the bytes of data in the subtree. Writes beyond it reject with `QUOTA_EXCEEDED`.
    */
   readonly hardBytes?: number | undefined
+  /**
+   * Lets the workers of queues exceed the hard limits by a reserve of 1,000 znodes and 64 KiB, so
+   * that they can empty a queue although the quota is full. If you omit the option, it keeps its
+   * value. `getQuota` reports it only if it is true.
+   *
+   * The hard limits are then no longer exact. While the usage is above a limit, even a multi that
+   * replaces one znode with another rejects with `QUOTA_EXCEEDED`. Any client that may write in the
+   * subtree can use the reserve too, and each new leader grants it again.
+   *
+   * Apache ZooKeeper and leaders up to 0.8.0 ignore the option. A `setQuota` call in a process up
+   * to 0.8.0 removes it.
+   *
+   * @default false
+   */
+  readonly reserve?: boolean | undefined
 }
 
 /** The result of `getQuota`: the limits that are set, and the current usage. */
@@ -73,13 +84,14 @@ const fromLocalTree: ReadQuotas = ({ core }) => {
   return { get: (path) => tree.get(path), roots: tree.quotas.all.keys() }
 }
 
-const LIMITS: OptionSet<QuotaLimits> = {
+const OPTIONS: OptionSet<QuotaLimits> = {
   count: true,
   bytes: true,
   hardCount: true,
   hardBytes: true,
+  reserve: true,
 }
-const NAMES = namesOf(LIMITS)
+const NAMES = namesOf(OPTIONS).filter((name) => name !== 'reserve')
 const FIELDS = {
   count: 'count',
   bytes: 'bytes',
@@ -125,14 +137,16 @@ export function limitsOfData(data: Uint8Array | undefined): QuotaLimits {
 /** Returns the data of a `zookeeper_limits` znode. */
 export function dataOfLimits(limits: QuotaLimits): Uint8Array {
   const { count = -1, bytes = -1, hardCount = -1, hardBytes = -1 } = limits
+  const reserve = limits.reserve === true ? ';reserve=1' : ''
   return Buffer.from(
-    `count=${count},bytes=${bytes}=;byteHardLimit=${hardBytes};countHardLimit=${hardCount}`,
+    `count=${count},bytes=${bytes}=;byteHardLimit=${hardBytes};countHardLimit=${hardCount}${reserve}`,
   )
 }
 
 function shownLimits(limits: typeof NO_LIMITS): QuotaLimits {
   const shown: { -readonly [Name in keyof QuotaLimits]: QuotaLimits[Name] } = {}
   for (const name of NAMES) if (limits[FIELDS[name]] >= 0) shown[name] = limits[FIELDS[name]]
+  if (limits.reserve) shown.reserve = true
   return shown
 }
 
@@ -207,6 +221,7 @@ function guard(tree: QuotaZnodes): Operation {
 function settingOf(tree: QuotaZnodes, at: string, given: QuotaLimits): Operation[] {
   const limits = { ...limitsOfData(tree.get(limitsPath(at))?.data) }
   for (const name of NAMES) limits[name] = given[name] ?? limits[name]
+  limits.reserve = given.reserve ?? limits.reserve
   const data = dataOfLimits(limits)
   const operations: Operation[] = missing(tree, QUOTA_PATH + at).map((path) =>
     create(path, undefined),
@@ -298,7 +313,7 @@ function checkLimits(limits: unknown): QuotaLimits {
   if (typeof limits !== 'object' || limits === null) {
     throw badArguments(`a quota must be an object, not ${describe(limits)}`)
   }
-  checkOptions<QuotaLimits>(limits, LIMITS)
+  checkOptions<QuotaLimits>(limits, OPTIONS)
   const given: { readonly [Name in keyof QuotaLimits]?: unknown } = limits
   for (const name of NAMES) {
     const value = given[name]
@@ -308,6 +323,7 @@ function checkLimits(limits: unknown): QuotaLimits {
       `option '${name}' must be a non-negative integer, or −1 for no limit, not ${describe(value)}`,
     )
   }
-  if (NAMES.some((name) => given[name] !== undefined)) return { ...limits }
+  checkBoolean('reserve', given.reserve)
+  if (namesOf(OPTIONS).some((name) => given[name] !== undefined)) return { ...limits }
   throw badArguments(`a quota needs at least one of ${NAMES.join(', ')}`)
 }

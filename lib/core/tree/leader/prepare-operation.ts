@@ -38,7 +38,8 @@ const CHECKED: OperationTxn = Object.freeze({ kind: 'check' })
 type Auth = readonly Identity[] | undefined
 
 /**
- * @param checksQuotas False if the caller charges the operation to the reserves of the quotas.
+ * @param usesReserve True if the caller charges the operation to the quotas that have a reserve.
+ *   Only the other quotas are then checked here.
  * @returns The txn of the operation, or the code of its error.
  */
 export function prepareOperation(
@@ -46,15 +47,15 @@ export function prepareOperation(
   session: SessionId,
   operation: Operation,
   auth: Auth,
-  checksQuotas: boolean = true,
+  usesReserve: boolean = false,
 ): OperationTxn | TxnErrorCode {
   switch (operation.kind) {
     case 'create':
-      return prepareCreate(overlay, session, operation, auth, checksQuotas)
+      return prepareCreate(overlay, session, operation, auth, usesReserve)
     case 'delete':
       return prepareDelete(overlay, operation, auth)
     case 'setData':
-      return prepareSetData(overlay, operation, auth, checksQuotas)
+      return prepareSetData(overlay, operation, auth, usesReserve)
     case 'check':
       return prepareCheck(overlay, operation, auth)
     default:
@@ -67,7 +68,7 @@ function prepareCreate(
   session: SessionId,
   operation: CreateOperation,
   auth: Auth,
-  checksQuotas: boolean,
+  usesReserve: boolean,
 ): OperationTxn | TxnErrorCode {
   const { data, ephemeral, retention = KEPT } = operation
   if (!isRetention(retention) || (ephemeral && retention !== KEPT)) return 'BAD_ARGUMENTS'
@@ -84,8 +85,7 @@ function prepareCreate(
   if (overlay.get(path) !== undefined) return 'NODE_EXISTS'
   if (parent.owner !== 0) return 'NO_CHILDREN_FOR_EPHEMERALS'
   if (!isQuotaData(path, data)) return 'BAD_ARGUMENTS'
-  if (checksQuotas && isOverQuota(overlay, path, 1, data?.length ?? 0, auth))
-    return 'QUOTA_EXCEEDED'
+  if (isOverQuota(overlay, path, 1, data?.length ?? 0, auth, usesReserve)) return 'QUOTA_EXCEEDED'
   const owner = ephemeral ? session : 0
   if (owner !== 0 && overlay.ephemeralBytesOf(owner) + path.length > EPHEMERAL_BYTES_MAX)
     return 'QUOTA_EXCEEDED'
@@ -118,7 +118,7 @@ function prepareSetData(
   overlay: Overlay,
   operation: SetDataOperation,
   auth: Auth,
-  checksQuotas: boolean,
+  usesReserve: boolean,
 ): OperationTxn | TxnErrorCode {
   const { path, data } = operation
   if (validatePath(path) !== undefined) return 'BAD_ARGUMENTS'
@@ -130,7 +130,7 @@ function prepareSetData(
   if (!isQuotaData(path, data)) return 'BAD_ARGUMENTS'
   const bytes = (data?.length ?? 0) - znode.dataLength
   // The quota is checked before the version, as in ZooKeeper.
-  if (checksQuotas && isOverQuota(overlay, path, 0, bytes, auth)) return 'QUOTA_EXCEEDED'
+  if (isOverQuota(overlay, path, 0, bytes, auth, usesReserve)) return 'QUOTA_EXCEEDED'
   if (!isVersion(operation.version, znode.version)) return 'BAD_VERSION'
   return { kind: 'setData', path, data, version: nextVersion(znode.version) }
 }
@@ -175,8 +175,11 @@ function isOverQuota(
   count: number,
   bytes: number,
   auth: Auth,
+  usesReserve: boolean,
 ): boolean {
-  const exceeded = overlay.quotas.exceeded(path, count, bytes)
+  const { quotas } = overlay
+  const all = quotas.exceeded(path, count, bytes)
+  const exceeded = usesReserve ? all.filter((root) => !quotas.get(root)?.limits.reserve) : all
   const isExempt = auth?.some(({ scheme }) => scheme === QUOTA_EXEMPT.scheme) === true
   return isExempt ? exceeded.some((root) => isSetBySession(overlay, root)) : exceeded.length > 0
 }

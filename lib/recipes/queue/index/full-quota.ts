@@ -1,7 +1,7 @@
 /**
- * Lets workers empty a queue whose hard quota is full. They use the quota's reserve only if no job
- * could start or end otherwise, because a usage above the limit also refuses puts, errors and
- * results.
+ * Lets workers empty a queue whose hard quota is full, if the quota has a reserve. The leader
+ * decides that, so workers ask without reading the quota. They ask only if no job could start or
+ * end otherwise, because a usage above the limit also refuses puts, errors and results.
  */
 import { codeOf, reasonOf } from '../../../core/base/kind.js'
 import { joinPath } from '../../../core/protocol/path.js'
@@ -19,7 +19,7 @@ import { COMPLETED } from '../znodes/outcome-format.js'
 import { foldersOf, multiInFolders } from '../znodes/queue-folders.js'
 import type { Claim } from './claim.js'
 
-/** Like `multiInReserve`, but the multi and its folders may also exceed a hard quota. */
+/** Like `multiInReserve`, but the multi and its folders may also use a quota's reserve. */
 export function multiOverQuota(
   { session, queue, item }: Pick<Claim, 'session' | 'queue' | 'item'>,
   ops: readonly Op[],
@@ -33,8 +33,8 @@ export function multiOverQuota(
 }
 
 /**
- * Sends the multi that locks an item. It may exceed a quota if the queue has no other lock, whose
- * job would free space.
+ * Sends the multi that locks an item. It may use a quota's reserve if the queue has no other lock,
+ * whose job would free space.
  *
  * @param isFirst False for the further items of a batch.
  * @param evicts True if the caller makes space by deleting completed jobs, which it then must try
@@ -47,22 +47,28 @@ export async function sendLock(
   evicts: boolean,
 ): Promise<Results> {
   const { session, queue, index, item } = claim
+  let refusal: unknown
   try {
     return await multiInFolders(session, ops, item.isTemporary)
   } catch (error) {
     if (codeOf(error) !== 'QUOTA_EXCEEDED' || !isFirst || index.hasLocks) throw error
     const completed = evicts ? await fetchStat(session, joinPath(queue, COMPLETED)) : null
     if (completed !== null && completed.numChildren > 0) throw error
+    refusal = error
   }
   try {
     return await multiOverQuota(claim, ops)
-  } catch (cause) {
-    if (codeOf(cause) !== 'QUOTA_EXCEEDED') throw cause
+  } catch (error) {
+    if (codeOf(error) !== 'QUOTA_EXCEEDED') throw error
     await index.lookUpQuota()
-    if (!index.hasQuota) throw cause
-    const message = `no job of ${queue} can start, because there is no space for its lock. If a hard quota on the queue or an ancestor is full, raise it: either its reserve for workers is used up, as by hundreds of queues, or the server keeps no reserve, like Apache ZooKeeper and leaders up to 0.8.0. The refusal was: ${reasonOf(cause)}`
-    throw new ZooKeeperError('QUOTA_EXCEEDED', message, { path: claim.path, cause })
+    throw index.hasQuota && refusal instanceof ZooKeeperError ? withAdvice(queue, refusal) : refusal
   }
+}
+
+function withAdvice(queue: string, cause: ZooKeeperError): ZooKeeperError {
+  const message = `no job of ${queue} can start, because there is no space for its lock. If a hard quota on the queue or an ancestor is full, raise it. If workers may exceed that quota, you can instead give it the option 'reserve: true' with setQuota. Apache ZooKeeper and leaders up to 0.8.0 ignore that option, and hundreds of queues can use up a reserve. The refusal was: ${reasonOf(cause)}`
+  const { code, path, index, results } = cause
+  return new ZooKeeperError(code, message, { path, index, results, cause })
 }
 
 async function sendReserving(

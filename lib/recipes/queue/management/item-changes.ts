@@ -127,7 +127,7 @@ export async function removalOf(
   if (stat) return isParkingLock(stat) ? [...deletions, op.delete(lock, stat.version)] : undefined
   if (item.delayMs > 0) return deletions
   // Create the folder first: each refused write costs a client a round trip, even if many were sent
-  // together. Under a full quota, `multiOverQuota` creates it.
+  // together. Under a full quota with a reserve, `multiOverQuota` creates it.
   if (!folderStat)
     await Promise.all(createFolder(session, parentOf(lock), item.isTemporary)).catch(
       (error: unknown) => {

@@ -150,7 +150,7 @@ test('under a full quota, a final attempt that cedes leaves the record that rais
   const [one] = sessions
   await put(one, '/a', 'slow', '')
   await put(one, '/a', 'fresh')
-  await one.setQuota('/a', { hardCount: 1 })
+  await one.setQuota('/a', { hardCount: 1, reserve: true })
   work(one, '/a', never, { deaths: 2, concurrency: 2 })
   await world.advance(3000)
   const { data, stat } = one.getDataSync(`/a/begun/${namesIn(one, '/a/begun').at(-1)}`)

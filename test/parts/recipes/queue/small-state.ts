@@ -1,6 +1,5 @@
 /** The cheapest ensemble for a queue, and the steps that its tests share. */
 import type { ExecutionContext } from 'ava'
-import { QUOTA_RESERVE_NAME } from '../../../../lib/core/protocol/quota-reserve.js'
 import type { Coordinator, Session } from '../../../../lib/index.js'
 import { Queue } from '../../../../lib/recipes/index.js'
 import type { PutOnceOptions } from '../../../../lib/recipes/queue/queue-options.js'
@@ -81,15 +80,6 @@ export function pretendZooKeeper(session: Coordinator): void {
   const value = { ...session.origin, isZooKeeper: () => true }
   for (const object of [session, session.patient])
     Object.defineProperty(object, 'origin', { value })
-}
-
-/** Refuses this session the reserve of a quota, as older leaders do. */
-export function refuseQuotaReserve({ access }: Coordinator): void {
-  const rewrite = access.rewrite.bind(access)
-  access.rewrite = (ops, signal) =>
-    ops.some(({ path }) => path.endsWith(QUOTA_RESERVE_NAME))
-      ? Promise.reject(Object.assign(new Error('refused'), { code: 'QUOTA_EXCEEDED' }))
-      : rewrite(ops, signal)
 }
 
 /** Returns the listeners that are added to this session object from now on, and not removed. */

@@ -16,7 +16,6 @@ import {
   oneVoter,
   permit,
   pretendZooKeeper,
-  refuseQuotaReserve,
   work,
 } from './small-state.js'
 import { valuesIn } from './support.js'
@@ -196,10 +195,8 @@ test('a worker without space for a lock backs off, and gives up a second after t
   await queue.put('')
   await zk.multi([op.create('/q/locks'), op.create('/q/locks/other')])
   await zk.setQuota('/q', { hardCount: 3 })
-  refuseQuotaReserve(zk)
-  const message = /^no job of \/q can start, .* If a hard quota .* is full, raise it/
   const [start, zxid] = [world.now, zk.scope.state.lastZxid]
-  const ended = t.throwsAsync(queue.consume(fail), { code, message }).then(() => world.now - start)
+  const ended = t.throwsAsync(queue.consume(fail), { code }).then(() => world.now - start)
   await world.advance(6000)
   await zk.delete('/q/locks/other')
   t.is(Math.round((await ended) / 1000), 7)
