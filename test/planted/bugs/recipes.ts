@@ -333,14 +333,27 @@ export const RECIPES: readonly Bug[] = [
         'turn.isExclusive && admission.count === 0',
         'turn.isExclusive',
       ],
+      [
+        'recipes/queue/consuming/final-attempt.js',
+        'this.#mayOverlap || admission.count === 0',
+        'true',
+      ],
     ],
     checks: [{ kind: 'recipe', name: 'queue-blame', seed: 34 }],
   },
   {
+    name: 'final-attempt-always-overlaps',
+    description: 'jobs of its queue run beside a final attempt without overlapFinalAttempts',
+    edits: [
+      ['recipes/queue/consuming/final-attempt.js', 'worker.rules.overlapFinalAttempts', 'true'],
+    ],
+    checks: [{ kind: 'recipe', name: 'queue-blame', seed: 7 }],
+  },
+  {
     name: 'final-attempt-holds-queue',
-    description: 'a long final attempt keeps the first attempts of its queue waiting',
+    description: 'with overlapFinalAttempts, a long final attempt keeps its queue waiting',
     edits: [['recipes/queue/consuming/final-attempt.js', 'ranMs >= holdMs', 'false']],
-    checks: [{ kind: 'recipe', name: 'queue-blame', seed: 6 }],
+    checks: [{ kind: 'recipe', name: 'queue-blame', seed: 98 }],
   },
   {
     name: 'applicant-holds-queue',

@@ -459,6 +459,7 @@ export class ConsumeLoop {
    */
   async #work(item: Item, how: Start | undefined): Promise<void> {
     item.runIn(this.#plan)
+    this.#admission.items.add(item)
     let storing: Promise<unknown> | undefined
     try {
       const { rules, late } = this.#plan
@@ -474,6 +475,7 @@ export class ConsumeLoop {
       if (typeof outcome !== 'function') storing = this.#onFailure(item, outcome.error)
       else if (item.held) storing = this.#complete(item, outcome).catch(this.#unlessHarmless)
     } finally {
+      this.#admission.items.delete(item)
       this.#ended += 1
       this.#sendSoon()
     }

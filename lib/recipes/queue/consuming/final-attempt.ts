@@ -3,8 +3,9 @@
  * no other final attempt runs in any process (turns.ts), and no other item of its queue runs in its
  * session (admission.ts). Only a crash of such an attempt makes a dead letter (retries.ts).
  *
- * Jobs can run for hours, and can wait for each other. So no job waits long for the sake of a final
- * attempt: the attempt then starts beside others, or *cedes* its right to run alone. The time
+ * Jobs can run for hours, and can wait for each other. So final attempts wait for each other only
+ * for a time: one then starts beside the other, which *cedes* its right to run alone. With
+ * `overlapFinalAttempts`, the same holds between an attempt and the jobs of its queue. The time
  * limits grow with each such attempt that crashes, so that a slow poison job is caught too.
  */
 import { SESSION_ENDED, ignore } from '../../../app/api/ignored-errors.js'
@@ -20,13 +21,17 @@ import type { RetryRules } from './retries.js'
 import { POLL_MS } from './turns.js'
 import type { Turn, Turns } from './turns.js'
 
-/** How long an attempt keeps other jobs of its queue waiting: before its turn, and during it. */
+/** How long an attempt holds back its queue before its turn and, if it may overlap, during it. */
 const HOLD_MS = 2000
 /**
- * How long an attempt waits for running jobs, and how long it keeps other final attempts waiting.
+ * How long an attempt with the turn waits for running jobs, and how long it keeps other final
+ * attempts waiting.
  */
 const PATIENCE_MS = 10_000
-/** The factor for `HOLD_MS` after each ceded attempt, and for `PATIENCE_MS` after each crash. */
+/**
+ * The factor for `HOLD_MS` after each ceded attempt, and for `PATIENCE_MS` after each crash or each
+ * turn that running jobs have outlasted.
+ */
 const GROWTH = 4
 /** After each ceded attempt, an item asks this much later for the turn, so that others go first. */
 const DEFERENCE_MS = 1000
@@ -60,15 +65,19 @@ export class FinalAttempt {
   readonly #claim: Claim
   readonly #session: Coordinator
   readonly #patienceMs: number
-  readonly #askedAt: number
+  readonly #mayOverlap: boolean
   /** True if no other final attempt of the queue has come before it in this session. */
   readonly #isFirst: boolean
+  #askedAt: number
+  /** The number of its turns that running jobs of the queue have outlasted. */
+  #lostTurns = 0
 
   constructor(worker: Worker, claim: Claim) {
     this.#worker = worker
     this.#claim = claim
     this.#session = claim.session
     this.#patienceMs = PATIENCE_MS * GROWTH ** excessCrashes(worker.rules, claim.crashRecords)
+    this.#mayOverlap = worker.rules.overlapFinalAttempts
     this.#askedAt = claim.session.clock.mono()
     this.#isFirst = worker.admission.finalAttempts === 0
   }
@@ -85,17 +94,32 @@ export class FinalAttempt {
         return await this.#awaitEnd(await start(claim, 'bury'))
       logJob(claim, 'waits for its turn to run alone, after %d crashes', crashes.length)
       const ceded = cededCount(crashes)
-      for (let isOver = false; !isOver && this.#isWanted;) {
+      if (!this.#mayOverlap && this.#isFirst) {
+        // The running jobs may wait for another final attempt, so this wait comes before the turn.
+        admission.owner = this
+        while (admission.count > 0 && this.#isWanted) await this.#awaitChange(admission, POLL_MS)
+        this.#disown()
+        this.#askedAt = this.#session.clock.mono()
+      }
+      while (this.#isWanted) {
+        if (this.#isShutOut) {
+          this.#reserve(true)
+          await this.#awaitChange(admission, POLL_MS)
+          continue
+        }
         const turn = await this.#takeTurn(ceded)
-        if (turn === undefined) return
-        isOver = await this.#useTurn(turn, HOLD_MS * GROWTH ** ceded).finally(() => turn.end())
+        if (turn === undefined) continue
+        if (await this.#useTurn(turn, HOLD_MS * GROWTH ** ceded).finally(() => this.#endTurn(turn)))
+          return
+        if (!this.#mayOverlap && admission.count > 0) await this.#giveWay()
         // Another `consume` call of this session can take the item.
-        isOver ||= admission.hasCapacity && !hasCapacity()
+        else if (admission.hasCapacity && !hasCapacity()) return
       }
     } catch (error) {
       if (this.#session.endReason === undefined) throw error
       ignore(error, 'make a final attempt', SESSION_ENDED, signal)
     } finally {
+      this.#disown()
       admission.finalAttempts -= 1
       claim.release()
       this.#reserve(false)
@@ -121,7 +145,7 @@ export class FinalAttempt {
       session: this.#session,
       readyAt: this.#askedAt + ceded * DEFERENCE_MS,
       patientUntil: this.#askedAt + this.#patienceMs,
-      isWanted: () => this.#isWanted,
+      isWanted: () => this.#isWanted && !this.#isShutOut,
       hasCapacity,
       onNext: (isNext) => update({ isNext }),
     })
@@ -134,35 +158,75 @@ export class FinalAttempt {
     return !this.#worker.signal.aborted && mayRun && index.isOpen(entry)
   }
 
+  /** True while another final attempt of the queue admits no other in this session. */
+  get #isShutOut(): boolean {
+    return this.#worker.admission.owner !== undefined
+  }
+
+  #disown(): void {
+    const { admission } = this.#worker
+    if (admission.owner === this) admission.owner = undefined
+  }
+
+  /** In this order, the queue's next final attempt keeps its place before the later jobs. */
+  #endTurn(turn: Turn): void {
+    this.#disown()
+    turn.end()
+  }
+
   #reserve(isReserved: boolean): void {
     this.#worker.admission.reserve(this, isReserved)
   }
 
-  /** Resolves with false if the attempt is no longer wanted, or the worker had no capacity. */
+  /** Resolves with false if the attempt is no longer wanted, or could not start. */
   async #useTurn(turn: Turn, holdMs: number): Promise<boolean> {
-    const { admission, hasCapacity, start } = this.#worker
+    const { admission, hasCapacity } = this.#worker
     const claim = this.#claim
-    const isReady = (): boolean => hasCapacity() && (!turn.isExclusive || admission.count === 0)
+    const mayStart = (): boolean =>
+      this.#isWanted &&
+      !this.#isShutOut &&
+      hasCapacity() &&
+      (this.#mayOverlap || admission.count === 0)
+    const isReady = (): boolean => mayStart() && (!turn.isExclusive || admission.count === 0)
     this.#reserve(true)
     const waitMs = turn.isExclusive ? this.#patienceMs : PATIENCE_MS
-    const end = this.#session.clock.mono() + waitMs
+    const end = this.#session.clock.mono() + waitMs * GROWTH ** this.#lostTurns
     while (!isReady() && this.#isWanted && this.#session.clock.mono() < end)
       await this.#awaitChange(admission, POLL_MS)
-    if (!this.#isWanted || !hasCapacity()) return false
+    if (!mayStart()) return false
     if (turn.isExclusive && admission.count === 0) {
       logJob(claim, 'runs alone')
-      const run = await start(claim, 'alone')
+      const run = await this.#start('alone')
       if (run !== undefined) await this.#keepAlone(run, turn, holdMs)
       await this.#awaitEnd(run)
       return true
     }
     logJob(claim, 'does not run alone, because other jobs take too long')
     await turn.pass()
-    if (!this.#isWanted || !hasCapacity()) return false
-    const starting = start(claim, 'shared')
-    this.#reserve(false)
+    if (!mayStart()) return false
+    const starting = this.#start('shared')
+    if (this.#mayOverlap) this.#reserve(false)
     await this.#awaitEnd(await starting)
     return true
+  }
+
+  #start(how: Start): Promise<Run | undefined> {
+    if (!this.#mayOverlap) this.#worker.admission.owner = this
+    return this.#worker.start(this.#claim, how)
+  }
+
+  /**
+   * Lets the queue go on until the jobs that run now have ended. They have overtaken the attempt,
+   * and may never end, or wait for a later job of the queue.
+   */
+  async #giveWay(): Promise<void> {
+    const { admission } = this.#worker
+    const items = admission.items.copyKeys()
+    logJob(this.#claim, 'gives up its turn, because %d jobs still run', items.length)
+    this.#lostTurns += 1
+    this.#reserve(false)
+    while (this.#isWanted && items.some((item) => admission.items.has(item)))
+      await this.#awaitChange(admission, POLL_MS)
   }
 
   /** Lets others run once they have waited long enough. Resolves when the turn is over. */
@@ -173,12 +237,13 @@ export class FinalAttempt {
     for (let isAlone = true; work.count > 0; await this.#awaitChange(work, POLL_MS)) {
       const ranMs = clock.mono() - startedAt
       const hasJobs = index.free.size > 0 && !index.isPaused
-      const holdsJobs = ranMs >= holdMs && hasJobs && this.#worker.admission.hasCapacity
+      const holdsJobs =
+        this.#mayOverlap && ranMs >= holdMs && hasJobs && this.#worker.admission.hasCapacity
       const holdsTurn = ranMs >= this.#patienceMs && (await turn.isAwaited())
       if (isAlone && (holdsJobs || holdsTurn)) {
         await cede(place)
         isAlone = false
-        this.#reserve(false)
+        if (this.#mayOverlap) this.#reserve(false)
       }
       if (holdsTurn) return turn.pass()
     }

@@ -8,7 +8,7 @@
  * znodes/queue-format.ts describes the znodes.
  */
 import { codeOf } from '../../../core/base/kind.js'
-import { badArguments, checkDuration, describe } from '../../../app/api/arguments.js'
+import { badArguments, checkBoolean, checkDuration, describe } from '../../../app/api/arguments.js'
 import { checkSameZnode, op } from '../../../app/api/op.js'
 import type { Op } from '../../../app/api/op.js'
 import { INTERRUPTED, ignore, ignoring } from '../../../app/api/ignored-errors.js'
@@ -84,15 +84,30 @@ export interface RetryOptions<Delay = number> {
   /**
    * The number of crashes or session expiries during an item's attempts after which it becomes a
    * dead letter: a positive integer, or `Infinity`. This stops a poison message. The last of these
-   * crashes must happen while the item runs alone: no other item's final attempt runs in any
-   * process, and no other item of the queue runs in that session. That protects the healthy items
-   * that have crashed along with it. An item that keeps others waiting for long stops running
-   * alone, and can then cause a few more crashes. With `deaths: 1`, the first crash makes a dead
-   * letter if the session can run only one item of the queue at a time. Requires `attempts`.
+   * crashes must happen in a *final attempt* that runs alone: no other item of the queue runs in
+   * that session, and no other item's final attempt runs in any process. That protects the healthy
+   * items that have crashed along with it. A final attempt that keeps another one waiting for 10 s
+   * lets it start, and its item can then cause more crashes. With `deaths: 1`, the first crash
+   * makes a dead letter if the session can run only one item of the queue at a time. Requires
+   * `attempts`.
    *
    * @default 5
    */
   readonly deaths?: number | undefined
+  /**
+   * If true, a long final attempt does not hold up its queue. An item gets a final attempt when it
+   * is one crash short of `deaths`. By default, that attempt waits for the queue's running items in
+   * its session, and no other item of the queue starts there until it has ended. With this option,
+   * it starts beside the running items after 10 s, and other items start beside it after 2 s.
+   *
+   * A crash beside other items makes no dead letter. The item gets another final attempt with
+   * longer limits, so a slow poison message can cause a few crashes more than `deaths`. If a
+   * session has several workers for the queue, the option of the worker that makes the attempt
+   * applies to the items of all of them. Requires `attempts`.
+   *
+   * @default false
+   */
+  readonly overlapFinalAttempts?: boolean | undefined
 }
 
 /** The checked `RetryOptions`. */
@@ -101,24 +116,31 @@ export interface RetryRules {
   readonly delayMs: number
   readonly customDelay?: RetryDelay
   readonly deaths: number
+  readonly overlapFinalAttempts: boolean
 }
 
 /** @returns `undefined` without the option `attempts`. */
 export function retryRules(
   options: RetryOptions<number | RetryDelay> | undefined,
 ): RetryRules | undefined {
-  const { attempts, retryDelay, deaths } = options ?? {}
+  const { attempts, retryDelay, deaths, overlapFinalAttempts } = options ?? {}
+  checkBoolean('overlapFinalAttempts', overlapFinalAttempts)
   if (attempts === undefined) {
-    if (retryDelay === undefined && deaths === undefined) return undefined
-    const name = retryDelay === undefined ? 'deaths' : 'retryDelay'
-    throw badArguments(`option '${name}' needs the option 'attempts'`)
+    for (const [name, value] of Object.entries({ retryDelay, deaths, overlapFinalAttempts }))
+      if (value !== undefined) throw badArguments(`option '${name}' needs the option 'attempts'`)
+    return undefined
   }
   checkCount('attempts', attempts)
   if (deaths !== undefined && deaths !== Infinity) checkCount('deaths', deaths)
+  const rules = {
+    attempts,
+    deaths: deaths ?? DEATHS,
+    overlapFinalAttempts: overlapFinalAttempts ?? false,
+  }
   if (typeof retryDelay === 'function')
-    return { attempts, delayMs: DELAY_MS, customDelay: retryDelay, deaths: deaths ?? DEATHS }
+    return { ...rules, delayMs: DELAY_MS, customDelay: retryDelay }
   if (retryDelay !== undefined) checkDuration('retryDelay', retryDelay, 0, RETRY_DELAY_MS_MAX)
-  return { attempts, delayMs: retryDelay ?? DELAY_MS, deaths: deaths ?? DEATHS }
+  return { ...rules, delayMs: retryDelay ?? DELAY_MS }
 }
 
 export function checkCount(name: string, value: number): void {

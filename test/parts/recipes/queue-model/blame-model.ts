@@ -1,6 +1,7 @@
 /**
- * The rules of blame: which crash may make a dead letter, and how long a final attempt may keep
- * other jobs waiting. blame-property.ts reports the runs of jobs and the crashes.
+ * The rules of blame: which crash may make a dead letter, which jobs may run beside a final
+ * attempt, and how long it may keep others waiting. blame-property.ts reports the runs and the
+ * crashes.
  */
 
 /** The documented limits of a final attempt, and their growth with each further crash. */
@@ -14,6 +15,7 @@ export interface QueuePlan {
   readonly path: string
   readonly concurrency: number
   readonly deaths: number
+  readonly overlapFinalAttempts: boolean
 }
 
 export interface Job {
@@ -76,6 +78,15 @@ export class BlameModel {
     return other.worker === run.worker || (excessOf(other) >= 0 && (isNear || this.#hasSharedTurns))
   }
 
+  /** Returns a violation if the run must not start beside the other runs of its worker. */
+  checkStart(run: Run): string | undefined {
+    if (run.worker.queue.overlapFinalAttempts) return undefined
+    const rival = [...this.runs].find(
+      (other) => other.worker === run.worker && Math.max(excessOf(run), excessOf(other)) >= 0,
+    )
+    return rival && `overlap: ${run.job.id} starts beside ${rival.job.id}, in a final attempt`
+  }
+
   /** Returns a violation if the job must not have become a dead letter after so many crashes. */
   checkBurial({ id, queue, lastRun }: Job, crashes: number): string | undefined {
     if (crashes < queue.deaths) return `blame: ${id} is dead after only ${crashes} crashes`
@@ -92,7 +103,7 @@ export class BlameModel {
       const job = own.find(({ putAt = 0, lastRun }) => putAt > this.#crashedAt && !lastRun)
       if (job === undefined || runs.length >= worker.queue.concurrency) continue
       const waitedMs = now - Math.max(job.putAt!, worker.changedAt)
-      if (waitedMs > LAG_MS + waitMsMax(runs, own))
+      if (waitedMs > LAG_MS + waitMsMax(worker.queue, runs, own))
         return `waiting: ${job.id} has waited for ${Math.round(waitedMs)} ms beside [${runs.map((run) => run.job.id).join()}]`
     }
     return undefined
@@ -105,14 +116,15 @@ function excessOf({ crashes, job }: Run): number {
 }
 
 /** How long a worker with these runs may start none of its queue's jobs. */
-function waitMsMax(runs: readonly Run[], jobs: readonly Job[]): number {
+function waitMsMax(queue: QueuePlan, runs: readonly Run[], jobs: readonly Job[]): number {
   const due = jobs.flatMap(({ lastRun, end }) =>
     !end && lastRun && !runs.includes(lastRun) ? [excessOf(lastRun) + 1] : [],
   )
   // A final attempt waits for its turn, or for the running jobs, or else runs alone itself.
   if (runs.length === 0) return due.some((excess) => excess >= 0) ? HOLD_MS : 0
-  return Math.max(
+  const limitMs = Math.max(
     ...due.map((excess) => (excess < 0 ? 0 : PATIENCE_MS * GROWTH ** excess)),
     ...runs.map((run) => (excessOf(run) < 0 ? 0 : HOLD_MS * GROWTH ** excessOf(run))),
   )
+  return limitMs === 0 || queue.overlapFinalAttempts ? limitMs : Infinity
 }

@@ -4,7 +4,8 @@
  * arriving. The dead letters and the waits must fit blame-model.ts. In the end, each poison job is
  * dead after a few crashes, and no other job is left.
  *
- * One seed in four has the usual faults too. Only the blame and the end are checked then.
+ * One seed in four has the usual faults too. The waits and the number of crashes are not checked
+ * then. The seed also selects the queues with `overlapFinalAttempts`: none, one or all.
  */
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
 import { PERMS } from '../../../../lib/core/protocol/acl.js'
@@ -19,10 +20,13 @@ import type { Job, QueuePlan, Worker } from './blame-model.js'
 
 const STEP_MS = 250
 const END_MS = 900_000
-/** A poison job may cause this many crashes more than `deaths`, unless it is the only job. */
+/** A poison job may cause this many crashes more than `deaths`, if other jobs can excuse it. */
 const EXTRA_CRASHES_MAX = 6
 
 const hasFaults = (seed: number): boolean => seed % 4 === 0
+const overlappingOf = (seed: number): readonly string[] => [[], ['b'], ['a', 'b', 'c']][seed % 3]!
+/** One process works on one queue, without `overlapFinalAttempts`. */
+const hasOneWorker = (seed: number): boolean => seed % 9 === 6
 
 export const queueBlameProperty: Property<Coordinator> = {
   name: 'queue-blame',
@@ -53,13 +57,15 @@ class BlameSubject implements Subject<Coordinator> {
     this.#isRefused = dice.chance(0.15)
     this.#model = new BlameModel(!this.#isRefused)
     const deaths = dice.pick([1, 2, 2, 3, 5])
-    this.#queues = ['a', 'b', 'c'].map((name) => ({
+    const names = hasOneWorker(trial.seed) ? ['a'] : ['a', 'b', 'c']
+    this.#queues = names.map((name) => ({
       path: `/blame/${name}`,
       concurrency: dice.pick([1, 1, 3]),
       deaths,
+      overlapFinalAttempts: overlappingOf(trial.seed).includes(name),
     }))
     const home = trial.hasClients ? FIRST_CLIENT : 1
-    const share = dice.pick([0, 0.5, 1])
+    const share = hasOneWorker(trial.seed) ? 1 : dice.pick([0, 0.5, 1])
     for (const queue of this.#queues) if (dice.chance(share)) this.#homes.set(queue, home)
     if (dice.chance(0.1)) this.#addPoison(dice.pick([300, 15_000]))
     else this.#addMixture()
@@ -79,14 +85,14 @@ class BlameSubject implements Subject<Coordinator> {
 
   #addMixture(): void {
     const { dice } = this.#trial
-    if (dice.chance(0.4)) {
+    if (this.#queues.length > 1 && dice.chance(0.4)) {
       const child = this.#add('child', { durationMs: 1500, queue: this.#queues[1]! })
       this.#add('parent', { durationMs: 0, queue: this.#queues[0]!, child })
     }
     for (let count = 1 + dice.integer(3); count > 0; count -= 1)
       this.#add('healthy', { durationMs: dice.pick([1500, 1500, 25_000]) })
     for (let count = 1 + dice.integer(2); count > 0; count -= 1)
-      this.#addPoison(dice.pick([300, 300, 5000]))
+      this.#addPoison(dice.pick([300, this.#queues.length > 1 ? 300 : 15_000, 5000]))
   }
 
   async use(user: User<Coordinator>): Promise<void> {
@@ -100,6 +106,7 @@ class BlameSubject implements Subject<Coordinator> {
         .consume((_, item) => this.#run(user, worker, item), {
           concurrency: worker.queue.concurrency,
           deaths: worker.queue.deaths,
+          overlapFinalAttempts: worker.queue.overlapFinalAttempts,
           attempts: 100,
           signal: ending.signal,
           onError: (error, item) => this.#onError(error, item),
@@ -167,6 +174,8 @@ class BlameSubject implements Subject<Coordinator> {
     const crashes = item.place.claim.crashRecords.length
     const run = { job, worker, crashes, isHeld: () => item.held }
     if (crashes >= Math.max(job.queue.deaths - 1, 1)) this.counts['final attempts'] += 1
+    const violation = this.#model.checkStart(run)
+    if (violation !== undefined) this.#trial.fail(violation)
     job.lastRun = run
     worker.changedAt = user.now
     this.#model.runs.add(run)
@@ -189,7 +198,8 @@ class BlameSubject implements Subject<Coordinator> {
     const { concurrency, deaths } = job.queue
     const kills = (this.#kills.get(job) ?? 0) + 1
     const loneMax = concurrency === 1 ? deaths : Math.max(deaths, 2)
-    const killsMax = this.#planned.length === 1 ? loneMax : deaths + EXTRA_CRASHES_MAX
+    const isExact = this.#planned.length === 1 || hasOneWorker(this.#trial.seed)
+    const killsMax = isExact ? loneMax : deaths + EXTRA_CRASHES_MAX
     if (kills > killsMax && !hasFaults(this.#trial.seed))
       this.#trial.fail(`poison: ${job.id} has caused ${kills} crashes, with deaths: ${deaths}`)
     this.#kills.set(job, kills)

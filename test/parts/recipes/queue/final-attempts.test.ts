@@ -8,6 +8,7 @@ import type { Ensemble } from '../../../../lib/testing/index.js'
 import { namesIn, scene } from '../support.js'
 
 const TURNS = '/zookeeper/final-attempts'
+const OVERLAP = { deaths: 2, overlapFinalAttempts: true }
 const never = (): Promise<void> => new Promise(() => undefined)
 
 /** Puts a job, with the delivery records of earlier crashes. */
@@ -97,7 +98,7 @@ test('later jobs do not overtake a final attempt that waits for a short one', as
   t.deepEqual(runs, ['first', 'second'])
 })
 
-test('a final attempt does not starve behind long jobs while an endless one runs elsewhere', async (t) => {
+test('with overlap, a final attempt does not starve behind long jobs while an endless one runs elsewhere', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two] = sessions
   const runs: string[] = []
@@ -106,12 +107,12 @@ test('a final attempt does not starve behind long jobs while an endless one runs
   await world.advance(15_000)
   await put(two, '/b', 'suspect', '')
   for (const name of ['b1', 'b2', 'b3']) await put(two, '/b', name)
-  work(two, '/b', (name) => (runs.push(name), world.advance(25_000)), { deaths: 2 })
+  work(two, '/b', (name) => (runs.push(name), world.advance(25_000)), OVERLAP)
   await world.advance(60_000)
   t.deepEqual(runs, ['b1', 'suspect', 'b2'])
 })
 
-test('a final attempt whose worker is full leaves the queue to another worker of its session', async (t) => {
+test('with overlap, a final attempt whose worker is full leaves the queue to another worker of its session', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two] = sessions
   const runs: string[] = []
@@ -121,9 +122,9 @@ test('a final attempt whose worker is full leaves the queue to another worker of
   await put(two, '/b', 'suspect', '')
   await put(two, '/b', 'endless')
   const job = (name: string): unknown => (name === 'endless' ? never() : runs.push(name))
-  work(two, '/b', job, { deaths: 2 })
+  work(two, '/b', job, OVERLAP)
   await world.advance(3000)
-  work(two, '/b', job, { deaths: 2 })
+  work(two, '/b', job, OVERLAP)
   await world.advance(30_000)
   await put(two, '/b', 'fresh')
   await world.advance(1000)
@@ -151,7 +152,7 @@ test('under a full quota, a final attempt that cedes leaves the record that rais
   await put(one, '/a', 'slow', '')
   await put(one, '/a', 'fresh')
   await one.setQuota('/a', { hardCount: 1, reserve: true })
-  work(one, '/a', never, { deaths: 2, concurrency: 2 })
+  work(one, '/a', never, { ...OVERLAP, concurrency: 2 })
   await world.advance(3000)
   const { data, stat } = one.getDataSync(`/a/begun/${namesIn(one, '/a/begun').at(-1)}`)
   t.deepEqual([String(data), stat.version], ['ceded', 0])
@@ -208,7 +209,7 @@ test('a job that waits for the turn in two processes does not make its own attem
   )
 })
 
-test('a final attempt starts beside a job of its queue that never ends', async (t) => {
+test('with overlap, a final attempt starts beside a job of its queue that never ends', async (t) => {
   const { world, sessions } = await scene(t)
   const [one] = sessions
   const runs: string[] = []
@@ -216,7 +217,7 @@ test('a final attempt starts beside a job of its queue that never ends', async (
   await put(one, '/a', 'endless')
   await put(one, '/a', 'suspect', '')
   await put(one, '/a', 'fresh')
-  work(one, '/a', job, { deaths: 2, concurrency: 2 })
+  work(one, '/a', job, { ...OVERLAP, concurrency: 2 })
   await world.advance(12_000)
   t.deepEqual([runs, namesIn(one, TURNS)], [['suspect', 'fresh'], []])
 })
@@ -235,4 +236,127 @@ test('a worker that stops gives up its place in the wait for the turn', async (t
   await t.throwsAsync(working, { message: 'enough' })
   await world.advance(1000)
   t.is(namesIn(one, TURNS).length, 1)
+})
+
+/** Returns a job that takes the ms at the end of its name, and the log of its starts and ends. */
+function timedJob(world: Ensemble): { log: string[]; job: (name: string) => Promise<void> } {
+  const log: string[] = []
+  const job = async (text: string): Promise<void> => {
+    const [name, durationMs = 0] = text.split(' ')
+    log.push(`+${name}`)
+    await world.advance(Number(durationMs))
+    log.push(`-${name}`)
+  }
+  return { log, job }
+}
+
+test('no job of its queue runs beside a final attempt, however long either takes', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one] = sessions
+  const { log, job } = timedJob(world)
+  await put(one, '/a', 'earlier 30000')
+  await put(one, '/a', 'first 30000', '')
+  await put(one, '/a', 'second 30000', '')
+  await put(one, '/a', 'later')
+  work(one, '/a', job, { deaths: 2, concurrency: 4 })
+  await world.advance(95_000)
+  t.is(log.join(' '), '+earlier -earlier +first -first +second -second +later -later')
+})
+
+test('a slow poison job in a busy queue is a dead letter after exactly `deaths` crashes', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one, two] = sessions
+  await put(two, '/b', 'killer')
+  await put(two, '/b', 'healthy')
+  let crashes = 0
+  for (let session = one; ; session = await world.join(1), crashes += 1) {
+    let isRunning = false
+    const job = (name: string): unknown => ((isRunning ||= name === 'killer'), never())
+    work(session, '/b', job, { deaths: 3, concurrency: 4 })
+    await world.advance(30_000)
+    if (!isRunning) break
+    await world.kill(1)
+    await world.restart(1)
+  }
+  t.deepEqual([crashes, await deadIn(two, '/b')], [3, ['killer']])
+})
+
+test('a final attempt that passes the turn on, or starts beside another, still holds its queue', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one, two] = sessions
+  const { log, job } = timedJob(world)
+  await put(one, '/a', 'a 60000', '')
+  await put(one, '/b', 'b 30000', '')
+  work(one, '/a', job, { deaths: 2, concurrency: 2 })
+  await world.advance(500)
+  work(two, '/b', job, { deaths: 2, concurrency: 2 })
+  await world.advance(15_000)
+  await put(one, '/a', 'afterA')
+  await put(one, '/b', 'afterB')
+  await world.advance(50_000)
+  t.is(log.join(' '), '+a +b -b +afterB -afterB -a +afterA -afterA')
+})
+
+test('a final attempt that waits for the running jobs of its queue leaves the turn to others', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one, two] = sessions
+  const { log, job } = timedJob(world)
+  await put(one, '/a', 'parent 20000')
+  for (let count = 0; count < 2; count += 1) await put(one, '/a', 'suspect', '')
+  work(one, '/a', job, { deaths: 2, concurrency: 4 })
+  await world.advance(1000)
+  await put(two, '/b', 'child', '')
+  work(two, '/b', job, { deaths: 2 })
+  await world.advance(1000)
+  t.is(log.join(' '), '+parent +child -child')
+})
+
+test('a long job that has overtaken a final attempt neither runs beside it nor stops the queue', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one, two] = sessions
+  const { log, job } = timedJob(world)
+  await put(one, '/a', 'other', '')
+  work(one, '/a', () => world.advance(5000), { deaths: 2 })
+  await world.advance(200)
+  await put(two, '/b', 'suspect', '')
+  await put(two, '/b', 'long 60000')
+  work(two, '/b', job, { deaths: 2, concurrency: 2 })
+  await world.advance(20_000)
+  await put(two, '/b', 'fresh')
+  await world.advance(1000)
+  t.is(log.join(' '), '+long +fresh -fresh')
+  await world.advance(45_000)
+  t.is(log.join(' '), '+long +fresh -fresh -long +suspect -suspect')
+})
+
+test('a final attempt that was overtaken does not starve behind a backlog of long jobs', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one, two] = sessions
+  const { log, job } = timedJob(world)
+  await put(one, '/a', 'other', '')
+  work(one, '/a', () => world.advance(5000), { deaths: 2 })
+  await world.advance(200)
+  await put(two, '/b', 'suspect', '')
+  for (let count = 0; count < 20; count += 1) await put(two, '/b', `long ${25_000 + 500 * count}`)
+  work(two, '/b', job, { deaths: 2, concurrency: 2 })
+  await world.advance(60_000)
+  t.regex(log.join(' '), /-long -long \+suspect -suspect \+long/)
+})
+
+test('the option of the worker that makes a final attempt applies to all workers of its session', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one] = sessions
+  const logs: string[] = []
+  for (const overlapFinalAttempts of [false, true]) {
+    const queue = `/${overlapFinalAttempts}`
+    const { log, job } = timedJob(world)
+    await put(one, queue, 'suspect 30000', '')
+    work(one, queue, job, { deaths: 2, overlapFinalAttempts })
+    await world.advance(500)
+    await put(one, queue, 'fresh')
+    work(one, queue, job, { deaths: 2, overlapFinalAttempts: !overlapFinalAttempts })
+    await world.advance(35_000)
+    logs.push(log.join(' '))
+  }
+  t.deepEqual(logs, ['+suspect -suspect +fresh -fresh', '+suspect +fresh -fresh -suspect'])
 })

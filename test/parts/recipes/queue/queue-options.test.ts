@@ -134,6 +134,15 @@ test('wrong options of a queue are refused with their names', async (t) => {
     [/'timeout'.*NaN/, () => queue.consume(consumer, { timeout: Number.NaN })],
     [/'deaths'.*0/, () => queue.consume(consumer, { attempts: 1, deaths: 0 })],
     [/'deaths' needs the option 'attempts'/, () => queue.consume(consumer, { deaths: 1 })],
+    [
+      /'overlapFinalAttempts' needs the option 'attempts'/,
+      () => queue.consume(consumer, { overlapFinalAttempts: true }),
+    ],
+    [
+      /'overlapFinalAttempts'.*2000/,
+      // @ts-expect-error -- not a boolean
+      () => queue.consume(consumer, { attempts: 1, overlapFinalAttempts: 2000 }),
+    ],
     [/'temporary'/, async () => new Queue(sessions[0], '/jobs', { temporary: 1 as never })],
   ] as const) {
     await t.throwsAsync(call, { code: 'BAD_ARGUMENTS', message: pattern })
