@@ -21,7 +21,7 @@ import type { RetryRules } from './retries.js'
 import { POLL_MS } from './turns.js'
 import type { Turn, Turns } from './turns.js'
 
-/** How long an attempt holds back its queue before its turn and, if it may overlap, during it. */
+/** How long an attempt that may be overtaken holds back its queue, before or during its turn. */
 const HOLD_MS = 2000
 /**
  * How long an attempt with the turn waits for running jobs, and how long it keeps other final
@@ -66,6 +66,8 @@ export class FinalAttempt {
   readonly #session: Coordinator
   readonly #patienceMs: number
   readonly #mayOverlap: boolean
+  /** True if no later job of the queue may overtake the attempt. */
+  readonly #keepsOrder: boolean
   /** True if no other final attempt of the queue has come before it in this session. */
   readonly #isFirst: boolean
   #askedAt: number
@@ -76,8 +78,10 @@ export class FinalAttempt {
     this.#worker = worker
     this.#claim = claim
     this.#session = claim.session
-    this.#patienceMs = PATIENCE_MS * GROWTH ** excessCrashes(worker.rules, claim.crashRecords)
+    const excess = excessCrashes(worker.rules, claim.crashRecords)
+    this.#patienceMs = PATIENCE_MS * GROWTH ** excess
     this.#mayOverlap = worker.rules.overlapFinalAttempts
+    this.#keepsOrder = !this.#mayOverlap && excess === 0
     this.#askedAt = claim.session.clock.mono()
     this.#isFirst = worker.admission.finalAttempts === 0
   }
@@ -127,9 +131,10 @@ export class FinalAttempt {
   }
 
   /**
-   * Later jobs of the queue wait at first. That keeps their order, and they may be poison jobs too,
-   * whose crash would count against the attempt that has the turn. Only the first final attempt
-   * holds them back, so that the waits do not add up.
+   * Later jobs of the queue wait. That keeps their order, and they may be poison jobs too, whose
+   * crash would count against the attempt that has the turn. An item's repeated final attempts can
+   * wait for minutes. So they, and those that may overlap, hold the jobs back only briefly, and only
+   * as the queue's first final attempt, so that the waits do not add up.
    */
   #takeTurn(ceded: number): Promise<Turn | undefined> {
     const { turns, hasCapacity, signal } = this.#worker
@@ -138,7 +143,7 @@ export class FinalAttempt {
     const state = { isNext: false, isHolding: this.#isFirst && holdMs > 0 }
     const update = (change: Partial<typeof state>): void => {
       const { isNext, isHolding } = Object.assign(state, change)
-      this.#reserve((isNext || isHolding) && this.#isWanted)
+      this.#reserve((isNext || isHolding || this.#keepsOrder) && this.#isWanted)
     }
     const timer = clock.setTimer(Math.max(holdMs, 0), () => update({ isHolding: false }))
     const taking = turns.take({

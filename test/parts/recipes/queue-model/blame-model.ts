@@ -121,6 +121,7 @@ function waitMsMax(queue: QueuePlan, runs: readonly Run[], jobs: readonly Job[])
     !end && lastRun && !runs.includes(lastRun) ? [excessOf(lastRun) + 1] : [],
   )
   // A final attempt waits for its turn, or for the running jobs, or else runs alone itself.
+  if (!queue.overlapFinalAttempts && due.includes(0)) return Infinity
   if (runs.length === 0) return due.some((excess) => excess >= 0) ? HOLD_MS : 0
   const limitMs = Math.max(
     ...due.map((excess) => (excess < 0 ? 0 : PATIENCE_MS * GROWTH ** excess)),

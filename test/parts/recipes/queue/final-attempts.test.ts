@@ -178,7 +178,7 @@ test('of the records that a serial worker of 0.8.0 has left, only the latest dec
   t.deepEqual([runs, await deadIn(one, '/a')], [['excused'], ['guilty']])
 })
 
-test('a final attempt that waits for its turn leaves its worker to other jobs, and names no queue', async (t) => {
+test('with overlap, a final attempt that waits for its turn leaves its worker to other jobs, and names no queue', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two] = sessions
   const runs: string[] = []
@@ -187,7 +187,7 @@ test('a final attempt that waits for its turn leaves its worker to other jobs, a
   await world.advance(100)
   for (let count = 0; count < 3; count += 1) await put(two, '/b', 'suspect', '')
   await put(two, '/b', 'fresh')
-  work(two, '/b', (name) => runs.push(name), { deaths: 2 })
+  work(two, '/b', (name) => runs.push(name), OVERLAP)
   await world.advance(5000)
   t.deepEqual(runs, ['fresh'])
   t.regex(namesIn(one, TURNS).join(), /^\d+-turn-\d+,\d+-turn-\d+$/)
@@ -311,6 +311,20 @@ test('a final attempt that waits for the running jobs of its queue leaves the tu
   t.is(log.join(' '), '+parent +child -child')
 })
 
+test('no later job overtakes an item’s first final attempt, so it may wait for that item', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one, two] = sessions
+  const { log, job } = timedJob(world)
+  await put(one, '/a', 'endless', '')
+  work(one, '/a', never, { deaths: 2 })
+  await world.advance(200)
+  for (const name of ['first', 'second']) await put(two, '/b', name, '')
+  await put(two, '/b', 'later')
+  work(two, '/b', job, { deaths: 2, concurrency: 4 })
+  await world.advance(30_000)
+  t.is(log.join(' '), '+first -first +second -second +later -later')
+})
+
 test('a long job that has overtaken a final attempt neither runs beside it nor stops the queue', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two] = sessions
@@ -318,14 +332,14 @@ test('a long job that has overtaken a final attempt neither runs beside it nor s
   await put(one, '/a', 'other', '')
   work(one, '/a', () => world.advance(5000), { deaths: 2 })
   await world.advance(200)
-  await put(two, '/b', 'suspect', '')
-  await put(two, '/b', 'long 60000')
+  await put(two, '/b', 'suspect', '', '')
+  await put(two, '/b', 'long 160000')
   work(two, '/b', job, { deaths: 2, concurrency: 2 })
-  await world.advance(20_000)
+  await world.advance(50_000)
   await put(two, '/b', 'fresh')
   await world.advance(1000)
   t.is(log.join(' '), '+long +fresh -fresh')
-  await world.advance(45_000)
+  await world.advance(115_000)
   t.is(log.join(' '), '+long +fresh -fresh -long +suspect -suspect')
 })
 
@@ -336,10 +350,10 @@ test('a final attempt that was overtaken does not starve behind a backlog of lon
   await put(one, '/a', 'other', '')
   work(one, '/a', () => world.advance(5000), { deaths: 2 })
   await world.advance(200)
-  await put(two, '/b', 'suspect', '')
-  for (let count = 0; count < 20; count += 1) await put(two, '/b', `long ${25_000 + 500 * count}`)
+  await put(two, '/b', 'suspect', '', '')
+  for (let count = 0; count < 20; count += 1) await put(two, '/b', `long ${100_000 + 2000 * count}`)
   work(two, '/b', job, { deaths: 2, concurrency: 2 })
-  await world.advance(60_000)
+  await world.advance(240_000)
   t.regex(log.join(' '), /-long -long \+suspect -suspect \+long/)
 })
 
