@@ -339,7 +339,7 @@ export const RECIPES: readonly Bug[] = [
         'true',
       ],
     ],
-    checks: [{ kind: 'recipe', name: 'queue-blame', seed: 34 }],
+    checks: [{ kind: 'recipe', name: 'queue-blame', seed: 173 }],
   },
   {
     name: 'final-attempt-always-overlaps',
