@@ -318,6 +318,22 @@ export const opened = open({ electionTimeout: 5000 })
 export const route: string | undefined = (await join({ dir: 'a', electionTimeout: 1000 })).replica.status().route
 `
 
+const FOR_WORKER_EVENTS = `
+import type { FailedJobEvent, QueueWorker, Session, SharedQueue } from 'vivarium'
+declare const queue: SharedQueue<string>
+declare const zk: Session
+
+export const id: string = await queue.add('a', { delay: 1 })
+export const fake: Pick<SharedQueue<string>, 'add'> = { add: async () => 'id' }
+const onFailed = ({ value, isDead }: FailedJobEvent<string>) => isDead && value?.length
+export const worker: QueueWorker<string> = queue
+  .work((_, item) => item.isLastAttempt || item.createdAt.getTime(), { overlapFinalAttempts: true })
+  .on('completed', ({ value }) => value.length)
+  .on('failed', onFailed)
+await zk.setQuota('/a', { hardCount: 1, reserve: true })
+export const reserve: boolean | undefined = (await zk.getQuota('/a'))?.reserve
+`
+
 export const RELEASED_TYPES: Readonly<Record<string, string>> = {
   '0.1.0': FOR_SESSIONS,
   '0.2.0': FOR_CLIENTS,
@@ -327,4 +343,5 @@ export const RELEASED_TYPES: Readonly<Record<string, string>> = {
   '0.6.0': FOR_RESULTS,
   '0.7.0': FOR_OVERLAP,
   '0.8.0': FOR_FAILOVER,
+  '0.9.0': FOR_WORKER_EVENTS,
 }

@@ -11,7 +11,7 @@ import { join } from '../../../lib/index.js'
 import type { JoinOptions, Session } from '../../../lib/index.js'
 import { Queue, Store } from '../../../lib/recipes/index.js'
 import { jsonOf, vivarium } from '../../parts/cli/support.js'
-import { rootPath, temporaryDirectory, warningsLike } from '../../support.js'
+import { eventually, rootPath, temporaryDirectory, warningsLike } from '../../support.js'
 
 const STORED = rootPath('test/system/releases/stored')
 const secret = 'the secret of the stored files'
@@ -83,6 +83,10 @@ async function checkContents(t: ExecutionContext, zk: Session, version: string):
   const isSince070 = !['0.5.0', '0.6.0'].includes(version)
   if (isSince070) await checkSchedules(t, zk)
   t.is(zk.scope.state.results.folders.has('/app/reports/completed'), isSince070, 'evictable')
+  if (!['0.5.0', '0.6.0', '0.7.0', '0.8.0'].includes(version)) {
+    t.like(await zk.getQuota('/app/store'), { hardCount: 10_000, reserve: true })
+    t.regex(String(zk.getDataSync('/app/feeds/schedules/poll').data), /"settled":\[\[\d+/)
+  }
   await checkStore(t, zk, '/app/store')
   t.is(await new KeyvStore(zk, '/app/cache').get('k'.repeat(2000)), 'under a long key')
 
@@ -198,8 +202,24 @@ for (const version of readdirSync(STORED)) {
   )
 }
 
-test.serial('0.8.0: the wills in a backup count the jobs that were running', async (t) => {
-  const zk = await restored(t, '0.8.0/running-jobs.backup')
-  t.is(zk.getChildrenSync('/jobs/begun').children.length, 2)
-  t.like(await new Queue(zk, '/jobs').counts(), { waiting: 2, running: 0 })
-})
+for (const version of ['0.8.0', '0.9.0'])
+  test.serial(`${version}: the wills in a backup count the jobs that were running`, async (t) => {
+    const zk = await restored(t, `${version}/running-jobs.backup`)
+    t.is(zk.getChildrenSync('/jobs/begun').children.length, 2)
+    t.like(await new Queue(zk, '/jobs').counts(), { waiting: 2, running: 0 })
+  })
+
+test.serial(
+  '0.9.0: a final attempt that has ceded makes no dead letter, and keeps no turn',
+  async (t) => {
+    const zk = await restored(t, '0.9.0/final-attempt.backup')
+    const records = zk.getChildrenSync('/jobs/begun').children
+    t.true(records.some((name) => String(zk.getDataSync(`/jobs/begun/${name}`).data) === 'ceded'))
+    const jobs = new Queue(zk, '/jobs')
+    const ran: string[] = []
+    void jobs.consume((data) => void ran.push(String(data)), { attempts: 1, deaths: 2 })
+    await eventually('both jobs have run', () => ran.length === 2)
+    t.deepEqual(ran.toSorted(), ['later', 'suspect'])
+    jobs.close()
+  },
+)

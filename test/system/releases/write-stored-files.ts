@@ -57,6 +57,7 @@ async function fillStore(session: Coordinator, path: string): Promise<void> {
 async function fill(zk: Session): Promise<void> {
   await zk.create('/app')
   await fillStore(zk, '/app/store')
+  await zk.setQuota('/app/store', { hardCount: 10_000, reserve: true })
   await new KeyvStore(zk, '/app/cache').set('k'.repeat(2000), 'under a long key')
 
   const jobs = new Queue(zk, '/app/jobs')
@@ -114,6 +115,24 @@ async function writeRunningJobs(): Promise<void> {
   const records = zk.existsSync('/jobs/begun')?.numChildren ?? 0
   if (records > 0) throw new Error('the jobs have delivery records instead of wills')
   await backup(zk, pathOf(output, 'running-jobs.backup'))
+}
+
+/** Makes a backup during a final attempt that has the turn, and has let another job start. */
+async function writeFinalAttempt(): Promise<void> {
+  await using zk = await join({ dir: pathOf(work, 'final') })
+  const jobs = new Queue(zk, '/jobs')
+  const suspect = await jobs.put('suspect')
+  // The delivery record of an earlier crash.
+  await zk.createPath(`${suspect!.replace('items', 'begun')}@1`, '')
+  await jobs.put('later')
+  let running = 0
+  const run = (): Promise<never> => new Promise(() => (running += 1))
+  const options = { concurrency: 2, attempts: 1, deaths: 2, overlapFinalAttempts: true }
+  void jobs.consume(run, options).catch(() => undefined)
+  await eventually('both jobs run', () => running === 2)
+  if (zk.existsSync('/zookeeper/final-attempts')?.numChildren !== 1)
+    throw new Error('the final attempt has no turn')
+  await backup(zk, pathOf(output, 'final-attempt.backup'))
 }
 
 /**
@@ -229,6 +248,7 @@ try {
   storeDirectory(byHand, 'restored-by-hand')
   cpSync(archive, pathOf(output, 'archive'), { recursive: true })
   await writeRunningJobs()
+  await writeFinalAttempt()
   await writeAtZooKeeper()
 } finally {
   rmSync(work, { recursive: true, force: true })
