@@ -133,8 +133,8 @@ export class FinalAttempt {
   /**
    * Later jobs of the queue wait. That keeps their order, and they may be poison jobs too, whose
    * crash would count against the attempt that has the turn. An item's repeated final attempts can
-   * wait for minutes. So they, and those that may overlap, hold the jobs back only briefly, and only
-   * as the queue's first final attempt, so that the waits do not add up.
+   * wait for minutes. So they, and those that may overlap, hold the jobs back only briefly, and
+   * only as the queue's first final attempt, so that the waits do not add up.
    */
   #takeTurn(ceded: number): Promise<Turn | undefined> {
     const { turns, hasCapacity, signal } = this.#worker
