@@ -106,7 +106,7 @@ export class FinalAttempt {
         this.#askedAt = this.#session.clock.mono()
       }
       while (this.#isWanted) {
-        if (this.#isShutOut) {
+        if (this.#isShutOut || (this.#keepsOrder && admission.count > 0)) {
           this.#reserve(true)
           await this.#awaitChange(admission, POLL_MS)
           continue
@@ -148,6 +148,7 @@ export class FinalAttempt {
     const timer = clock.setTimer(Math.max(holdMs, 0), () => update({ isHolding: false }))
     const taking = turns.take({
       session: this.#session,
+      queue: this.#claim.queue,
       readyAt: this.#askedAt + ceded * DEFERENCE_MS,
       patientUntil: this.#askedAt + this.#patienceMs,
       isWanted: () => this.#isWanted && !this.#isShutOut,

@@ -23,6 +23,8 @@ export const POLL_MS = 100
 /** A final attempt that waits for its turn. The times are monotonic. */
 export interface Applicant {
   readonly session: Coordinator
+  /** The path of its queue. */
+  readonly queue: string
   /** It gets no turn before this time. */
   readonly readyAt: number
   /** Until this time, it also waits for the final attempts that run without the turn. */
@@ -48,7 +50,7 @@ export interface Turn {
 
 /** The turns of one thread. */
 export class Turns {
-  /** The applicants in the order of their arrival, each with the function that answers it. */
+  /** The applicants in the order in which they get the turn, each with the function that answers it. */
   readonly #waiting = new Map<Applicant, (turn: Turn | undefined) => void>()
   /** The number of this thread's attempts that have passed the turn on, and still run. */
   #running = 0
@@ -121,7 +123,12 @@ export class Turns {
     const { session } = applicant
     const answer = this.#waiting.get(applicant)!
     this.#waiting.delete(applicant)
-    for (const other of this.#waiting.keys()) other.onNext(false)
+    for (const [other, answerOther] of Array.from(this.#waiting)) {
+      other.onNext(false)
+      // A queue that waits for its turn is held back, so other queues go first now.
+      if (other.queue === applicant.queue && this.#waiting.delete(other))
+        this.#waiting.set(other, answerOther)
+    }
     this.#isHeld = true
     return new Promise((resolve) => {
       let end = (): void => {
@@ -131,8 +138,7 @@ export class Turns {
         resolve()
       }
       const isAwaited = async (): Promise<boolean> => {
-        if ([...this.#waiting.keys()].some((one) => one.isWanted() && one.hasCapacity()))
-          return true
+        if ([...this.#waiting.keys()].some(demandsTurn)) return true
         const contenders = (await fetchContenders(session)) ?? []
         return contenders.some((other) => isForTurn(other) && other.name !== own?.name)
       }
@@ -158,6 +164,12 @@ class Threads {
 function mayStart({ session, readyAt, patientUntil }: Applicant, isClear: boolean): boolean {
   const now = session.clock.mono()
   return now >= readyAt && (isClear || now >= patientUntil)
+}
+
+/** A busy worker has capacity only while it has the turn, and holds its other jobs back. */
+function demandsTurn(applicant: Applicant): boolean {
+  const isOverdue = applicant.session.clock.mono() >= applicant.patientUntil
+  return applicant.isWanted() && (applicant.hasCapacity() || isOverdue)
 }
 
 function isForTurn({ label }: Contender): boolean {

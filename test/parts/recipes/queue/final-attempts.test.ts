@@ -325,6 +325,46 @@ test('no later job overtakes an item’s first final attempt, so it may wait for
   t.is(log.join(' '), '+first -first +second -second +later -later')
 })
 
+test('no later job overtakes a first final attempt that follows the burial of another job', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one] = sessions
+  const { log, job } = timedJob(world)
+  await put(one, '/a', 'long 30000')
+  await put(one, '/a', 'guilty', '', 'alone')
+  await put(one, '/a', 'suspect', '')
+  await put(one, '/a', 'later')
+  work(one, '/a', job, { deaths: 2, concurrency: 4 })
+  await world.advance(35_000)
+  t.is(log.join(' '), '+long -long +suspect -suspect +later -later')
+})
+
+test('the queues of a process take turns, however many final attempts one of them has', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one] = sessions
+  const { log, job } = timedJob(world)
+  for (let count = 0; count < 5; count += 1) await put(one, '/a', 'a 3000', '')
+  work(one, '/a', job, { deaths: 2, concurrency: 5 })
+  await world.advance(500)
+  await put(one, '/b', 'b', '')
+  work(one, '/b', job, { deaths: 2 })
+  await world.advance(20_000)
+  t.regex(log.join(' '), /^(\+a -a ){1,2}\+b -b/)
+})
+
+test('a final attempt of a busy worker does not starve behind an endless one of its process', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one] = sessions
+  const { log, job } = timedJob(world)
+  await put(one, '/a', 'endless', '')
+  work(one, '/a', never, { deaths: 2 })
+  await world.advance(500)
+  await put(one, '/b', 'suspect', '')
+  for (let count = 0; count < 20; count += 1) await put(one, '/b', 'later 2000')
+  work(one, '/b', job, OVERLAP)
+  await world.advance(25_000)
+  t.true(log.includes('+suspect'))
+})
+
 test('a long job that has overtaken a final attempt neither runs beside it nor stops the queue', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two] = sessions
