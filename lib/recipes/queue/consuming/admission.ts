@@ -2,7 +2,6 @@
  * Counts the items that run at the same time. That enforces `concurrency`, and lets an item that
  * may be crashing its process run while no other item does (final-attempt.ts).
  */
-import { TransientSet } from '../../../core/base/transient.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { Users, perPath } from '../../common/per-path.js'
 
@@ -42,10 +41,8 @@ export class Admission extends RunningItems {
   readonly capacities: Set<() => boolean> = new Set()
   /** The number of final attempts that wait or run. */
   finalAttempts = 0
-  /** The final attempt that keeps the queue's other final attempts from starting too. */
+  /** The running final attempt that keeps the queue's other final attempts from starting too. */
   owner: object | undefined
-  /** The items that are being worked on. `count` also includes the locks that are requested. */
-  readonly items: TransientSet<object> = new TransientSet()
   readonly #reservations = new Set<object>()
 
   private constructor(session: Coordinator, forget: () => void) {

@@ -459,7 +459,6 @@ export class ConsumeLoop {
    */
   async #work(item: Item, how: Start | undefined): Promise<void> {
     item.runIn(this.#plan)
-    this.#admission.items.add(item)
     let storing: Promise<unknown> | undefined
     try {
       const { rules, late } = this.#plan
@@ -475,7 +474,6 @@ export class ConsumeLoop {
       if (typeof outcome !== 'function') storing = this.#onFailure(item, outcome.error)
       else if (item.held) storing = this.#complete(item, outcome).catch(this.#unlessHarmless)
     } finally {
-      this.#admission.items.delete(item)
       this.#ended += 1
       this.#sendSoon()
     }

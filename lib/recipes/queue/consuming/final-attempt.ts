@@ -4,9 +4,11 @@
  * session (admission.ts). Only a crash of such an attempt makes a dead letter (retries.ts).
  *
  * Jobs can run for hours, and can wait for each other. So final attempts wait for each other only
- * for a time: one then starts beside the other, which *cedes* its right to run alone. With
- * `overlapFinalAttempts`, the same holds between an attempt and the jobs of its queue. The time
+ * for a time: one then starts beside the other, which *cedes* its right to run alone. The time
  * limits grow with each such attempt that crashes, so that a slow poison job is caught too.
+ *
+ * An attempt that may *overlap* treats the jobs of its queue in the same way. That holds with
+ * `overlapFinalAttempts`, and for an item's repeated final attempts, which can wait for minutes.
  */
 import { SESSION_ENDED, ignore } from '../../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
@@ -21,17 +23,14 @@ import type { RetryRules } from './retries.js'
 import { POLL_MS } from './turns.js'
 import type { Turn, Turns } from './turns.js'
 
-/** How long an attempt that may be overtaken holds back its queue, before or during its turn. */
+/** How long an attempt that may overlap holds back its queue, before or during its turn. */
 const HOLD_MS = 2000
 /**
  * How long an attempt with the turn waits for running jobs, and how long it keeps other final
  * attempts waiting.
  */
 const PATIENCE_MS = 10_000
-/**
- * The factor for `HOLD_MS` after each ceded attempt, and for `PATIENCE_MS` after each crash or each
- * turn that running jobs have outlasted.
- */
+/** The factor for `HOLD_MS` after each ceded attempt, and for `PATIENCE_MS` after each crash. */
 const GROWTH = 4
 /** After each ceded attempt, an item asks this much later for the turn, so that others go first. */
 const DEFERENCE_MS = 1000
@@ -66,13 +65,9 @@ export class FinalAttempt {
   readonly #session: Coordinator
   readonly #patienceMs: number
   readonly #mayOverlap: boolean
-  /** True if no later job of the queue may overtake the attempt. */
-  readonly #keepsOrder: boolean
   /** True if no other final attempt of the queue has come before it in this session. */
   readonly #isFirst: boolean
   #askedAt: number
-  /** The number of its turns that running jobs of the queue have outlasted. */
-  #lostTurns = 0
 
   constructor(worker: Worker, claim: Claim) {
     this.#worker = worker
@@ -80,8 +75,7 @@ export class FinalAttempt {
     this.#session = claim.session
     const excess = excessCrashes(worker.rules, claim.crashRecords)
     this.#patienceMs = PATIENCE_MS * GROWTH ** excess
-    this.#mayOverlap = worker.rules.overlapFinalAttempts
-    this.#keepsOrder = !this.#mayOverlap && excess === 0
+    this.#mayOverlap = worker.rules.overlapFinalAttempts || excess > 0
     this.#askedAt = claim.session.clock.mono()
     this.#isFirst = worker.admission.finalAttempts === 0
   }
@@ -98,32 +92,25 @@ export class FinalAttempt {
         return await this.#awaitEnd(await start(claim, 'bury'))
       logJob(claim, 'waits for its turn to run alone, after %d crashes', crashes.length)
       const ceded = cededCount(crashes)
-      if (!this.#mayOverlap && this.#isFirst) {
-        // The running jobs may wait for another final attempt, so this wait comes before the turn.
-        admission.owner = this
-        while (admission.count > 0 && this.#isWanted) await this.#awaitChange(admission, POLL_MS)
-        this.#disown()
-        this.#askedAt = this.#session.clock.mono()
-      }
       while (this.#isWanted) {
-        if (this.#isShutOut || (this.#keepsOrder && admission.count > 0)) {
+        // The running jobs may wait for another final attempt, so this wait comes before the turn.
+        if (this.#isShutOut || (!this.#mayOverlap && admission.count > 0)) {
           this.#reserve(true)
           await this.#awaitChange(admission, POLL_MS)
+          this.#askedAt = this.#session.clock.mono()
           continue
         }
         const turn = await this.#takeTurn(ceded)
         if (turn === undefined) continue
         if (await this.#useTurn(turn, HOLD_MS * GROWTH ** ceded).finally(() => this.#endTurn(turn)))
           return
-        if (!this.#mayOverlap && admission.count > 0) await this.#giveWay()
         // Another `consume` call of this session can take the item.
-        else if (admission.hasCapacity && !hasCapacity()) return
+        if (admission.hasCapacity && !hasCapacity()) return
       }
     } catch (error) {
       if (this.#session.endReason === undefined) throw error
       ignore(error, 'make a final attempt', SESSION_ENDED, signal)
     } finally {
-      this.#disown()
       admission.finalAttempts -= 1
       claim.release()
       this.#reserve(false)
@@ -132,9 +119,8 @@ export class FinalAttempt {
 
   /**
    * Later jobs of the queue wait. That keeps their order, and they may be poison jobs too, whose
-   * crash would count against the attempt that has the turn. An item's repeated final attempts can
-   * wait for minutes. So they, and those that may overlap, hold the jobs back only briefly, and
-   * only as the queue's first final attempt, so that the waits do not add up.
+   * crash would count against the attempt that has the turn. An attempt that may overlap holds them
+   * back only briefly, and only if it is the first one, so that the waits do not add up.
    */
   #takeTurn(ceded: number): Promise<Turn | undefined> {
     const { turns, hasCapacity, signal } = this.#worker
@@ -143,7 +129,7 @@ export class FinalAttempt {
     const state = { isNext: false, isHolding: this.#isFirst && holdMs > 0 }
     const update = (change: Partial<typeof state>): void => {
       const { isNext, isHolding } = Object.assign(state, change)
-      this.#reserve((isNext || isHolding || this.#keepsOrder) && this.#isWanted)
+      this.#reserve((isNext || isHolding || !this.#mayOverlap) && this.#isWanted)
     }
     const timer = clock.setTimer(Math.max(holdMs, 0), () => update({ isHolding: false }))
     const taking = turns.take({
@@ -164,19 +150,15 @@ export class FinalAttempt {
     return !this.#worker.signal.aborted && mayRun && index.isOpen(entry)
   }
 
-  /** True while another final attempt of the queue admits no other in this session. */
+  /** True while a final attempt of the queue runs in this session, and admits no other. */
   get #isShutOut(): boolean {
     return this.#worker.admission.owner !== undefined
   }
 
-  #disown(): void {
-    const { admission } = this.#worker
-    if (admission.owner === this) admission.owner = undefined
-  }
-
   /** In this order, the queue's next final attempt keeps its place before the later jobs. */
   #endTurn(turn: Turn): void {
-    this.#disown()
+    const { admission } = this.#worker
+    if (admission.owner === this) admission.owner = undefined
     turn.end()
   }
 
@@ -196,7 +178,7 @@ export class FinalAttempt {
     const isReady = (): boolean => mayStart() && (!turn.isExclusive || admission.count === 0)
     this.#reserve(true)
     const waitMs = turn.isExclusive ? this.#patienceMs : PATIENCE_MS
-    const end = this.#session.clock.mono() + waitMs * GROWTH ** this.#lostTurns
+    const end = this.#session.clock.mono() + waitMs
     while (!isReady() && this.#isWanted && this.#session.clock.mono() < end)
       await this.#awaitChange(admission, POLL_MS)
     if (!mayStart()) return false
@@ -219,20 +201,6 @@ export class FinalAttempt {
   #start(how: Start): Promise<Run | undefined> {
     if (!this.#mayOverlap) this.#worker.admission.owner = this
     return this.#worker.start(this.#claim, how)
-  }
-
-  /**
-   * Lets the queue go on until the jobs that run now have ended. They have overtaken the attempt,
-   * and may never end, or wait for a later job of the queue.
-   */
-  async #giveWay(): Promise<void> {
-    const { admission } = this.#worker
-    const items = admission.items.copyKeys()
-    logJob(this.#claim, 'gives up its turn, because %d jobs still run', items.length)
-    this.#lostTurns += 1
-    this.#reserve(false)
-    while (this.#isWanted && items.some((item) => admission.items.has(item)))
-      await this.#awaitChange(admission, POLL_MS)
   }
 
   /** Lets others run once they have waited long enough. Resolves when the turn is over. */

@@ -100,6 +100,8 @@ export interface RetryOptions<Delay = number> {
    * its session, and no other item of the queue starts there until it has ended. With this option,
    * it starts beside the running items after 10 s, and other items start beside it after 2 s.
    *
+   * An item that has had `deaths` crashes without becoming a dead letter is always treated so.
+   *
    * A crash beside other items makes no dead letter. The item gets another final attempt with
    * longer limits, so a slow poison message can cause a few crashes more than `deaths`. If a
    * session has several workers for the queue, the option of the worker that makes the attempt

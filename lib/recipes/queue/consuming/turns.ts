@@ -50,7 +50,9 @@ export interface Turn {
 
 /** The turns of one thread. */
 export class Turns {
-  /** The applicants in the order in which they get the turn, each with the function that answers it. */
+  /**
+   * The applicants in the order in which they get the turn, each with the function that answers it.
+   */
   readonly #waiting = new Map<Applicant, (turn: Turn | undefined) => void>()
   /** The number of this thread's attempts that have passed the turn on, and still run. */
   #running = 0

@@ -82,9 +82,9 @@ export class BlameModel {
   checkStart(run: Run): string | undefined {
     if (run.worker.queue.overlapFinalAttempts) return undefined
     const rival = [...this.runs].find(
-      (other) => other.worker === run.worker && Math.max(excessOf(run), excessOf(other)) >= 0,
+      (other) => other.worker === run.worker && [run, other].some((one) => excessOf(one) === 0),
     )
-    return rival && `overlap: ${run.job.id} starts beside ${rival.job.id}, in a final attempt`
+    return rival && `overlap: ${run.job.id} starts beside ${rival.job.id}, in a first final attempt`
   }
 
   /** Returns a violation if the job must not have become a dead letter after so many crashes. */
@@ -121,11 +121,11 @@ function waitMsMax(queue: QueuePlan, runs: readonly Run[], jobs: readonly Job[])
     !end && lastRun && !runs.includes(lastRun) ? [excessOf(lastRun) + 1] : [],
   )
   // A final attempt waits for its turn, or for the running jobs, or else runs alone itself.
-  if (!queue.overlapFinalAttempts && due.includes(0)) return Infinity
+  const excesses = [...due, ...runs.map(excessOf)]
+  if (!queue.overlapFinalAttempts && excesses.includes(0)) return Infinity
   if (runs.length === 0) return due.some((excess) => excess >= 0) ? HOLD_MS : 0
-  const limitMs = Math.max(
+  return Math.max(
     ...due.map((excess) => (excess < 0 ? 0 : PATIENCE_MS * GROWTH ** excess)),
     ...runs.map((run) => (excessOf(run) < 0 ? 0 : HOLD_MS * GROWTH ** excessOf(run))),
   )
-  return limitMs === 0 || queue.overlapFinalAttempts ? limitMs : Infinity
 }

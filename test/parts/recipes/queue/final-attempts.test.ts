@@ -365,36 +365,22 @@ test('a final attempt of a busy worker does not starve behind an endless one of 
   t.true(log.includes('+suspect'))
 })
 
-test('a long job that has overtaken a final attempt neither runs beside it nor stops the queue', async (t) => {
+test('a job that overtakes a repeated final attempt can wait for that attempt', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two] = sessions
-  const { log, job } = timedJob(world)
   await put(one, '/a', 'other', '')
   work(one, '/a', () => world.advance(5000), { deaths: 2 })
   await world.advance(200)
   await put(two, '/b', 'suspect', '', '')
-  await put(two, '/b', 'long 160000')
+  await put(two, '/b', 'later')
+  const runs: string[] = []
+  const job = async (name: string): Promise<void> => {
+    runs.push(name)
+    while (!runs.includes('suspect')) await world.advance(1000)
+  }
   work(two, '/b', job, { deaths: 2, concurrency: 2 })
-  await world.advance(50_000)
-  await put(two, '/b', 'fresh')
-  await world.advance(1000)
-  t.is(log.join(' '), '+long +fresh -fresh')
-  await world.advance(115_000)
-  t.is(log.join(' '), '+long +fresh -fresh -long +suspect -suspect')
-})
-
-test('a final attempt that was overtaken does not starve behind a backlog of long jobs', async (t) => {
-  const { world, sessions } = await scene(t)
-  const [one, two] = sessions
-  const { log, job } = timedJob(world)
-  await put(one, '/a', 'other', '')
-  work(one, '/a', () => world.advance(5000), { deaths: 2 })
-  await world.advance(200)
-  await put(two, '/b', 'suspect', '', '')
-  for (let count = 0; count < 20; count += 1) await put(two, '/b', `long ${100_000 + 2000 * count}`)
-  work(two, '/b', job, { deaths: 2, concurrency: 2 })
-  await world.advance(240_000)
-  t.regex(log.join(' '), /-long -long \+suspect -suspect \+long/)
+  await world.advance(60_000)
+  t.deepEqual([runs, namesIn(two, '/b/items')], [['later', 'suspect'], []])
 })
 
 test('the option of the worker that makes a final attempt applies to all workers of its session', async (t) => {
