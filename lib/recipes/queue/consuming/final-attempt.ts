@@ -85,6 +85,7 @@ export class FinalAttempt {
     const { rules, admission, hasCapacity, signal, start } = this.#worker
     const claim = this.#claim.reserve()
     admission.finalAttempts += 1
+    admission.unstarted.set(this, this.#mayOverlap)
     this.#reserve(true)
     try {
       const crashes = await abortable(fetchCrashes(claim), signal)
@@ -104,6 +105,11 @@ export class FinalAttempt {
         if (turn === undefined) continue
         if (await this.#useTurn(turn, HOLD_MS * GROWTH ** ceded).finally(() => this.#endTurn(turn)))
           return
+        // Without capacity, it would only keep the turn from others again.
+        while (!admission.hasCapacity && this.#isWanted) {
+          this.#reserve(true)
+          await this.#awaitChange(admission, POLL_MS)
+        }
         // Another `consume` call of this session can take the item.
         if (admission.hasCapacity && !hasCapacity()) return
       }
@@ -112,6 +118,7 @@ export class FinalAttempt {
       ignore(error, 'make a final attempt', SESSION_ENDED, signal)
     } finally {
       admission.finalAttempts -= 1
+      admission.unstarted.delete(this)
       claim.release()
       this.#reserve(false)
     }
@@ -150,9 +157,19 @@ export class FinalAttempt {
     return !this.#worker.signal.aborted && mayRun && index.isOpen(entry)
   }
 
-  /** True while a final attempt of the queue runs in this session, and admits no other. */
+  /**
+   * True while a final attempt of the queue runs in this session, and admits no other. Attempts
+   * that may overlap wait for other things than those that may not, so one kind would overtake the
+   * other if it did not wait here too.
+   */
   get #isShutOut(): boolean {
-    return this.#worker.admission.owner !== undefined
+    const { owner, unstarted } = this.#worker.admission
+    if (owner !== undefined) return true
+    for (const [other, mayOverlap] of unstarted) {
+      if (other === this) break
+      if (mayOverlap !== this.#mayOverlap) return true
+    }
+    return false
   }
 
   /** In this order, the queue's next final attempt keeps its place before the later jobs. */
@@ -199,8 +216,10 @@ export class FinalAttempt {
   }
 
   #start(how: Start): Promise<Run | undefined> {
-    if (!this.#mayOverlap) this.#worker.admission.owner = this
-    return this.#worker.start(this.#claim, how)
+    const { admission, start } = this.#worker
+    admission.unstarted.delete(this)
+    if (!this.#mayOverlap) admission.owner = this
+    return start(this.#claim, how)
   }
 
   /** Lets others run once they have waited long enough. Resolves when the turn is over. */

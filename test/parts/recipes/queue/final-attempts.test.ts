@@ -383,6 +383,38 @@ test('a job that overtakes a repeated final attempt can wait for that attempt', 
   t.deepEqual([runs, namesIn(two, '/b/items')], [['later', 'suspect'], []])
 })
 
+for (const [name, earlier, later, runningMs] of [
+  ['a first final attempt before a repeated one', [''], ['', ''], 60_000],
+  ['a repeated final attempt before a first one', ['', 'ceded'], [''], 0],
+] as const)
+  test(`${name} starts first, so the later job can wait for it`, async (t) => {
+    const { world, sessions } = await scene(t)
+    const [one] = sessions
+    const { log, job } = timedJob(world)
+    await put(one, '/a', `running ${runningMs}`)
+    await put(one, '/a', 'earlier', ...earlier)
+    await put(one, '/a', 'later', ...later)
+    work(one, '/a', job, { deaths: 2, concurrency: 4 })
+    await world.advance(70_000)
+    t.regex(log.join(' '), /\+earlier .*\+later/)
+  })
+
+test('a final attempt whose worker stays full does not take the turn again and again', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one, two] = sessions
+  await put(two, '/c', 'other', '')
+  work(two, '/c', () => world.advance(5000), { deaths: 2 })
+  await world.advance(200)
+  await put(one, '/a', 'suspect', '')
+  await put(one, '/a', 'endless')
+  work(one, '/a', never, OVERLAP)
+  await world.advance(10_000)
+  for (let count = 0; count < 8; count += 1) await put(two, '/b', 'quick', '')
+  work(two, '/b', () => undefined, { deaths: 2 })
+  await world.advance(15_000)
+  t.deepEqual(namesIn(two, '/b/items'), [])
+})
+
 test('the option of the worker that makes a final attempt applies to all workers of its session', async (t) => {
   const { world, sessions } = await scene(t)
   const [one] = sessions
