@@ -168,6 +168,18 @@ for (const ancestor of ['/', '/shop', '/shop/eu', '/shop/eu/queues'])
     1,
   )
 
+inBoth(test, 'a private root hides no worker of a queue in an open /queues', async (t, scene) => {
+  const { world, one, zk } = scene
+  await zk.create('/queues')
+  await zk.setACL('/', acl.world(PERMS.ALL & ~PERMS.READ))
+  one.queue('mails').work(idle)
+  await world.advance(NOTICE_MS)
+  t.deepEqual(await fetchExtras(zk, MAILS), { workers: 1 })
+  await zk.setACL('/queues', acl.world(PERMS.ALL & ~PERMS.READ))
+  await world.advance(ACL_NOTICE_MS)
+  t.is(zk.existsSync(WORKERS), null)
+})
+
 inBoth(test, 'one process shows 100 workers, and another when one stops', async (t, scene) => {
   const { world, one, zk } = scene
   const workers = Array.from({ length: 120 }, (_, user) => one.queue(`user-${user}`).work(idle))

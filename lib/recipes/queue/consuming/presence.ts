@@ -31,6 +31,8 @@ const WORKERS_MAX = 100
 const STATE_SHARE = 0.75
 /** The ancestors that all workers' folders share. */
 const FOLDERS = [WORKERS_PATH, parentOf(WORKERS_PATH)]
+/** No ACL can keep these paths a secret. */
+const KNOWN_PATHS = ['/', '/queues']
 const CHECK_MS = 2000
 /** A client reviews its workers this often while nothing else changes. */
 const CLIENT_REVIEW_MS = 60_000
@@ -50,7 +52,7 @@ interface Worker {
 interface Space {
   /** The limits of the quotas above the workers' folders, as a text to compare. */
   readonly limits: string
-  /** The number of znodes in the quota or, without a quota, in the tree. */
+  /** The number of znodes in the quota or, without a quota, in the tree. 0 if an ACL hides it. */
   readonly znodes: number
 }
 
@@ -210,9 +212,9 @@ class Limits {
     this.#session = session
   }
 
-  /** True if everybody may list the znode and all its ancestors. */
+  /** True if everybody may list the znode, and can find its path. */
   async mayAnybodyList(path: string): Promise<boolean> {
-    if (path !== '/' && !(await this.mayAnybodyList(parentOf(path)))) return false
+    if (!KNOWN_PATHS.includes(path) && !(await this.mayAnybodyList(parentOf(path)))) return false
     const acl = await this.#aclOf(path)
     return acl.some(({ scheme, perms }) => scheme === 'world' && perms & PERMS.READ)
   }
@@ -228,10 +230,12 @@ class Limits {
   space(): Promise<Space> {
     return (this.#space ??= Promise.all([
       Promise.all(FOLDERS.map((path) => this.#read((session) => session.getQuota(path)))),
-      this.#read((session) => session.getAllChildrenNumber('/')),
+      this.#read((session) => session.getAllChildrenNumber('/')).catch(
+        ignoring('count the znodes', 'NO_AUTH'),
+      ),
     ]).then(([quotas, total]) => ({
       limits: JSON.stringify(quotas.map((quota) => [quota?.hardCount, quota?.hardBytes])),
-      znodes: quotas.find((quota) => quota !== undefined)?.used.count ?? total,
+      znodes: quotas.find((quota) => quota !== undefined)?.used.count ?? total ?? 0,
     })))
   }
 
