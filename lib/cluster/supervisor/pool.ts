@@ -123,16 +123,18 @@ export class Pool {
 
   /**
    * Returns what the former process has offered, and the new one does not yet. In an overlap, a
-   * port that none of the other workers has may belong to that one process.
+   * port or queue that none of the other workers has may belong to that one process.
    */
   pendingOf({ number, overlap, process: { offers } }: SupervisedWorker): string[] {
     if (overlap === undefined) return without(this.offers.lostBy(offers), offers.kept)
     if (this.#context.settings.waitsForReady) return []
     const others = this.workers.filter((each) => each.number !== number)
     const { open, work } = overlap.predecessor.process.offers
-    const ports = others.length === 0 ? open : among(open, openIn(others))
-    // A process of an older version reports no work.
-    const awaited = offers.report.work === undefined ? ports : union(ports, work)
+    // A process of an older version reports no work, and a queue may be named after the pid.
+    const lacksWork = (offers.report.work?.length ?? Infinity) < work.length
+    const all = lacksWork ? union(open, work) : open
+    const common = union(openIn(others), ...others.map(({ process }) => process.offers.work))
+    const awaited = others.length === 0 ? all : among(all, common)
     return without(among(this.offers.former, awaited), union(offers.open, offers.work))
   }
 

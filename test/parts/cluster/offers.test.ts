@@ -177,6 +177,15 @@ test.serial('a reload names a queue that has lost its workers, and waits only on
   t.deepEqual(site.supervisor.health()[0]?.offers, ["the schedule 'a'"])
 })
 
+test.serial('a reload does not wait for a queue that belongs to one process', async (t) => {
+  const own = ({ pid }: ScriptedProcess): string => `the consumer of /queues/replies-${pid}`
+  const single = await started(t, (child) => working(MAILS, own(child))(child))
+  t.is(await reload(single), 500 + 1000)
+  const several = await started(t, (child) => working(MAILS, own(child))(child), {}, 2)
+  several.program = working(MAILS)
+  t.is(await reload(several), 2 * 500 + 1000)
+})
+
 test.serial('after ready(), a reload names a lost queue without waiting for it', async (t) => {
   const site = await started(t, working(MAILS))
   site.program = (child) => child.say({ serves: true, work: [] })
