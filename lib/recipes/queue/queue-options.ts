@@ -178,7 +178,7 @@ export const CONSUME_OPTIONS: OptionSet<ConsumeOptions> = {
   attempts: true,
   retryDelay: true,
   deaths: true,
-  overlapFinalAttempts: true,
+  coordinateFinalAttempts: true,
   concurrency: true,
   timeout: true,
   rate: true,

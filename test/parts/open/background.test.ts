@@ -36,12 +36,12 @@ inBoth(test, 'work tries an item five times, reports each error, and goes on', a
 
 inBoth(
   test,
-  'work starts a job beside a final attempt only with overlapFinalAttempts',
+  'work starts a job beside a final attempt only with coordinateFinalAttempts',
   async (t, scene) => {
     const { world, one, two } = scene
     const started: string[] = []
-    for (const overlapFinalAttempts of [undefined, true]) {
-      const queue = one.queue(`overlap-${overlapFinalAttempts}`)
+    for (const coordinateFinalAttempts of [undefined, true]) {
+      const queue = one.queue(`overlap-${coordinateFinalAttempts}`)
       const path = await new Queue(two.zk, queue.path).put('"suspect"')
       await two.zk.createPath(`${path!.replace('items', 'begun')}@1`, '')
       await queue.put('fresh')
@@ -49,9 +49,9 @@ inBoth(
         started.push(String(name)),
         world.advance(8000)
       )
-      queue.work(job, { deaths: 2, concurrency: 2, overlapFinalAttempts })
+      queue.work(job, { deaths: 2, concurrency: 2, coordinateFinalAttempts })
       await world.advance(5000)
-      t.deepEqual(started.splice(0), overlapFinalAttempts ? ['suspect', 'fresh'] : ['suspect'])
+      t.deepEqual(started.splice(0), coordinateFinalAttempts ? ['suspect', 'fresh'] : ['suspect'])
       await world.advance(15_000)
       started.length = 0
     }

@@ -333,25 +333,20 @@ export const RECIPES: readonly Bug[] = [
         'turn.isExclusive && admission.count === 0',
         'turn.isExclusive',
       ],
-      [
-        'recipes/queue/consuming/final-attempt.js',
-        'this.#mayOverlap || admission.count === 0',
-        'true',
-      ],
     ],
     checks: [{ kind: 'recipe', name: 'queue-blame', seed: 173 }],
   },
   {
     name: 'final-attempt-always-overlaps',
-    description: 'jobs of its queue run beside a final attempt without overlapFinalAttempts',
+    description: 'jobs of its queue run beside a final attempt without coordinateFinalAttempts',
     edits: [
-      ['recipes/queue/consuming/final-attempt.js', 'worker.rules.overlapFinalAttempts', 'true'],
+      ['recipes/queue/consuming/final-attempt.js', 'worker.rules.coordinateFinalAttempts', 'true'],
     ],
     checks: [{ kind: 'recipe', name: 'queue-blame', seed: 7 }],
   },
   {
     name: 'final-attempt-holds-queue',
-    description: 'with overlapFinalAttempts, a long final attempt keeps its queue waiting',
+    description: 'with coordinateFinalAttempts, a long final attempt keeps its queue waiting',
     edits: [['recipes/queue/consuming/final-attempt.js', 'ranMs >= holdMs', 'false']],
     checks: [{ kind: 'recipe', name: 'queue-blame', seed: 98 }],
   },

@@ -327,7 +327,7 @@ export const id: string = await queue.add('a', { delay: 1 })
 export const fake: Pick<SharedQueue<string>, 'add'> = { add: async () => 'id' }
 const onFailed = ({ value, isDead }: FailedJobEvent<string>) => isDead && value?.length
 export const worker: QueueWorker<string> = queue
-  .work((_, item) => item.isLastAttempt || item.createdAt.getTime(), { overlapFinalAttempts: true })
+  .work((_, item) => item.isLastAttempt || item.createdAt.getTime(), { coordinateFinalAttempts: true })
   .on('completed', ({ value }) => value.length)
   .on('failed', onFailed)
 await zk.setQuota('/a', { hardCount: 1, reserve: true })

@@ -127,7 +127,7 @@ async function writeFinalAttempt(): Promise<void> {
   await jobs.put('later')
   let running = 0
   const run = (): Promise<never> => new Promise(() => (running += 1))
-  const options = { concurrency: 2, attempts: 1, deaths: 2, overlapFinalAttempts: true }
+  const options = { concurrency: 2, attempts: 1, deaths: 2, coordinateFinalAttempts: true }
   void jobs.consume(run, options).catch(() => undefined)
   await eventually('both jobs run', () => running === 2)
   if (zk.existsSync('/zookeeper/final-attempts')?.numChildren !== 1)

@@ -41,10 +41,6 @@ export class Admission extends RunningItems {
   readonly capacities: Set<() => boolean> = new Set()
   /** The number of final attempts that wait or run. */
   finalAttempts = 0
-  /** The final attempts that wait, in the order of their arrival, and whether each may overlap. */
-  readonly unstarted: Map<object, boolean> = new Map()
-  /** The running final attempt that keeps the queue's other final attempts from starting too. */
-  owner: object | undefined
   readonly #reservations = new Set<object>()
 
   private constructor(session: Coordinator, forget: () => void) {

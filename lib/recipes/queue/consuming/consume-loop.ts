@@ -355,6 +355,8 @@ export class ConsumeLoop {
     for (const claim of claims) {
       if (!isFinalAttempt(rules, claim.crashRecords)) return
       this.#start(new FinalAttempt(worker, claim).run())
+      // The later items stay unclaimed, so they keep their order if this one does not start.
+      if (!rules.coordinateFinalAttempts) return
     }
   }
 

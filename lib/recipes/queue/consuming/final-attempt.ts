@@ -1,14 +1,14 @@
 /**
  * Runs the *final attempt* of an item that may be crashing processes. It runs *alone* if it can:
- * no other final attempt runs in any process (turns.ts), and no other item of its queue runs in its
+ * no other final attempt runs in its thread (turns.ts), and no other item of its queue runs in its
  * session (admission.ts). Only a crash of such an attempt makes a dead letter (retries.ts).
  *
  * Jobs can run for hours, and can wait for each other. So final attempts wait for each other only
  * for a time: one then starts beside the other, which *cedes* its right to run alone. The time
  * limits grow with each such attempt that crashes, so that a slow poison job is caught too.
  *
- * An attempt that may *overlap* treats the jobs of its queue in the same way. That holds with
- * `overlapFinalAttempts`, and for an item's repeated final attempts, which can wait for minutes.
+ * A *coordinated* attempt (`coordinateFinalAttempts`) also takes turns with those of other
+ * processes. It can wait for minutes, so it holds up the jobs of its queue only for a time too.
  */
 import { SESSION_ENDED, ignore } from '../../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
@@ -23,7 +23,7 @@ import type { RetryRules } from './retries.js'
 import { POLL_MS } from './turns.js'
 import type { Turn, Turns } from './turns.js'
 
-/** How long an attempt that may overlap holds back its queue, before or during its turn. */
+/** How long a coordinated attempt holds back its queue, before or during its turn. */
 const HOLD_MS = 2000
 /**
  * How long an attempt with the turn waits for running jobs, and how long it keeps other final
@@ -64,7 +64,7 @@ export class FinalAttempt {
   readonly #claim: Claim
   readonly #session: Coordinator
   readonly #patienceMs: number
-  readonly #mayOverlap: boolean
+  readonly #isCoordinated: boolean
   /** True if no other final attempt of the queue has come before it in this session. */
   readonly #isFirst: boolean
   #askedAt: number
@@ -73,9 +73,8 @@ export class FinalAttempt {
     this.#worker = worker
     this.#claim = claim
     this.#session = claim.session
-    const excess = excessCrashes(worker.rules, claim.crashRecords)
-    this.#patienceMs = PATIENCE_MS * GROWTH ** excess
-    this.#mayOverlap = worker.rules.overlapFinalAttempts || excess > 0
+    this.#patienceMs = PATIENCE_MS * GROWTH ** excessCrashes(worker.rules, claim.crashRecords)
+    this.#isCoordinated = worker.rules.coordinateFinalAttempts
     this.#askedAt = claim.session.clock.mono()
     this.#isFirst = worker.admission.finalAttempts === 0
   }
@@ -85,7 +84,6 @@ export class FinalAttempt {
     const { rules, admission, hasCapacity, signal, start } = this.#worker
     const claim = this.#claim.reserve()
     admission.finalAttempts += 1
-    admission.unstarted.set(this, this.#mayOverlap)
     this.#reserve(true)
     try {
       const crashes = await abortable(fetchCrashes(claim), signal)
@@ -95,16 +93,14 @@ export class FinalAttempt {
       const ceded = cededCount(crashes)
       while (this.#isWanted) {
         // The running jobs may wait for another final attempt, so this wait comes before the turn.
-        if (this.#isShutOut || (!this.#mayOverlap && admission.count > 0)) {
-          this.#reserve(true)
+        if (this.#awaitsJobs) {
           await this.#awaitChange(admission, POLL_MS)
           this.#askedAt = this.#session.clock.mono()
           continue
         }
         const turn = await this.#takeTurn(ceded)
         if (turn === undefined) continue
-        if (await this.#useTurn(turn, HOLD_MS * GROWTH ** ceded).finally(() => this.#endTurn(turn)))
-          return
+        if (await this.#useTurn(turn, HOLD_MS * GROWTH ** ceded).finally(() => turn.end())) return
         // Without capacity, it would only keep the turn from others again.
         while (!admission.hasCapacity && this.#isWanted) {
           this.#reserve(true)
@@ -118,7 +114,6 @@ export class FinalAttempt {
       ignore(error, 'make a final attempt', SESSION_ENDED, signal)
     } finally {
       admission.finalAttempts -= 1
-      admission.unstarted.delete(this)
       claim.release()
       this.#reserve(false)
     }
@@ -126,8 +121,8 @@ export class FinalAttempt {
 
   /**
    * Later jobs of the queue wait. That keeps their order, and they may be poison jobs too, whose
-   * crash would count against the attempt that has the turn. An attempt that may overlap holds them
-   * back only briefly, and only if it is the first one, so that the waits do not add up.
+   * crash would count against the attempt that has the turn. A coordinated attempt holds them back
+   * only briefly, and only if it is the first one, so that the waits do not add up.
    */
   #takeTurn(ceded: number): Promise<Turn | undefined> {
     const { turns, hasCapacity, signal } = this.#worker
@@ -136,15 +131,16 @@ export class FinalAttempt {
     const state = { isNext: false, isHolding: this.#isFirst && holdMs > 0 }
     const update = (change: Partial<typeof state>): void => {
       const { isNext, isHolding } = Object.assign(state, change)
-      this.#reserve((isNext || isHolding || !this.#mayOverlap) && this.#isWanted)
+      if (this.#isCoordinated) this.#reserve((isNext || isHolding) && this.#isWanted)
     }
     const timer = clock.setTimer(Math.max(holdMs, 0), () => update({ isHolding: false }))
     const taking = turns.take({
       session: this.#session,
       queue: this.#claim.queue,
+      isCoordinated: this.#isCoordinated,
       readyAt: this.#askedAt + ceded * DEFERENCE_MS,
       patientUntil: this.#askedAt + this.#patienceMs,
-      isWanted: () => this.#isWanted && !this.#isShutOut,
+      isWanted: () => this.#isWanted,
       hasCapacity,
       onNext: (isNext) => update({ isNext }),
     })
@@ -157,26 +153,9 @@ export class FinalAttempt {
     return !this.#worker.signal.aborted && mayRun && index.isOpen(entry)
   }
 
-  /**
-   * True while a final attempt of the queue runs in this session, and admits no other. Attempts
-   * that may overlap wait for other things than those that may not, so one kind would overtake the
-   * other if it did not wait here too.
-   */
-  get #isShutOut(): boolean {
-    const { owner, unstarted } = this.#worker.admission
-    if (owner !== undefined) return true
-    for (const [other, mayOverlap] of unstarted) {
-      if (other === this) break
-      if (mayOverlap !== this.#mayOverlap) return true
-    }
-    return false
-  }
-
-  /** In this order, the queue's next final attempt keeps its place before the later jobs. */
-  #endTurn(turn: Turn): void {
-    const { admission } = this.#worker
-    if (admission.owner === this) admission.owner = undefined
-    turn.end()
+  /** True while the attempt must not start, however long the running jobs of its queue take. */
+  get #awaitsJobs(): boolean {
+    return !this.#isCoordinated && this.#worker.admission.count > 0
   }
 
   #reserve(isReserved: boolean): void {
@@ -185,13 +164,9 @@ export class FinalAttempt {
 
   /** Resolves with false if the attempt is no longer wanted, or could not start. */
   async #useTurn(turn: Turn, holdMs: number): Promise<boolean> {
-    const { admission, hasCapacity } = this.#worker
+    const { admission, hasCapacity, start } = this.#worker
     const claim = this.#claim
-    const mayStart = (): boolean =>
-      this.#isWanted &&
-      !this.#isShutOut &&
-      hasCapacity() &&
-      (this.#mayOverlap || admission.count === 0)
+    const mayStart = (): boolean => this.#isWanted && hasCapacity() && !this.#awaitsJobs
     const isReady = (): boolean => mayStart() && (!turn.isExclusive || admission.count === 0)
     this.#reserve(true)
     const waitMs = turn.isExclusive ? this.#patienceMs : PATIENCE_MS
@@ -201,7 +176,7 @@ export class FinalAttempt {
     if (!mayStart()) return false
     if (turn.isExclusive && admission.count === 0) {
       logJob(claim, 'runs alone')
-      const run = await this.#start('alone')
+      const run = await start(claim, 'alone')
       if (run !== undefined) await this.#keepAlone(run, turn, holdMs)
       await this.#awaitEnd(run)
       return true
@@ -209,17 +184,10 @@ export class FinalAttempt {
     logJob(claim, 'does not run alone, because other jobs take too long')
     await turn.pass()
     if (!mayStart()) return false
-    const starting = this.#start('shared')
-    if (this.#mayOverlap) this.#reserve(false)
+    const starting = start(claim, 'shared')
+    if (this.#isCoordinated) this.#reserve(false)
     await this.#awaitEnd(await starting)
     return true
-  }
-
-  #start(how: Start): Promise<Run | undefined> {
-    const { admission, start } = this.#worker
-    admission.unstarted.delete(this)
-    if (!this.#mayOverlap) admission.owner = this
-    return start(this.#claim, how)
   }
 
   /** Lets others run once they have waited long enough. Resolves when the turn is over. */
@@ -231,12 +199,12 @@ export class FinalAttempt {
       const ranMs = clock.mono() - startedAt
       const hasJobs = index.free.size > 0 && !index.isPaused
       const holdsJobs =
-        this.#mayOverlap && ranMs >= holdMs && hasJobs && this.#worker.admission.hasCapacity
+        this.#isCoordinated && ranMs >= holdMs && hasJobs && this.#worker.admission.hasCapacity
       const holdsTurn = ranMs >= this.#patienceMs && (await turn.isAwaited())
       if (isAlone && (holdsJobs || holdsTurn)) {
         await cede(place)
         isAlone = false
-        if (this.#mayOverlap) this.#reserve(false)
+        if (this.#isCoordinated) this.#reserve(false)
       }
       if (holdsTurn) return turn.pass()
     }

@@ -85,7 +85,7 @@ export interface RetryOptions<Delay = number> {
    * The number of crashes or session expiries during an item's attempts after which it becomes a
    * dead letter: a positive integer, or `Infinity`. This stops a poison message. The last of these
    * crashes must happen in a *final attempt* that runs alone: no other item of the queue runs in
-   * that session, and no other item's final attempt runs in any process. That protects the healthy
+   * that session, and no other item's final attempt runs in that process. That protects the healthy
    * items that have crashed along with it. A final attempt that keeps another one waiting for 10 s
    * lets it start, and its item can then cause more crashes. With `deaths: 1`, the first crash
    * makes a dead letter if the session can run only one item of the queue at a time. Requires
@@ -95,12 +95,12 @@ export interface RetryOptions<Delay = number> {
    */
   readonly deaths?: number | undefined
   /**
-   * If true, a long final attempt does not hold up its queue. An item gets a final attempt when it
-   * is one crash short of `deaths`. By default, that attempt waits for the queue's running items in
-   * its session, and no other item of the queue starts there until it has ended. With this option,
-   * it starts beside the running items after 10 s, and other items start beside it after 2 s.
+   * If true, a final attempt (see `deaths`) also waits for those of other processes that have this
+   * option. Use it if a job can kill several processes at once, as by exhausting the memory of a
+   * container. The processes take turns by ephemerals in `/zookeeper/final-attempts`.
    *
-   * An item that has had `deaths` crashes without becoming a dead letter is always treated so.
+   * These waits can be long, so the attempt no longer holds up its queue without a limit. It starts
+   * beside the queue's running items after 10 s, and other items start beside it after 2 s.
    *
    * A crash beside other items makes no dead letter. The item gets another final attempt with
    * longer limits, so a slow poison message can cause a few crashes more than `deaths`. If a
@@ -109,7 +109,7 @@ export interface RetryOptions<Delay = number> {
    *
    * @default false
    */
-  readonly overlapFinalAttempts?: boolean | undefined
+  readonly coordinateFinalAttempts?: boolean | undefined
 }
 
 /** The checked `RetryOptions`. */
@@ -118,17 +118,17 @@ export interface RetryRules {
   readonly delayMs: number
   readonly customDelay?: RetryDelay
   readonly deaths: number
-  readonly overlapFinalAttempts: boolean
+  readonly coordinateFinalAttempts: boolean
 }
 
 /** @returns `undefined` without the option `attempts`. */
 export function retryRules(
   options: RetryOptions<number | RetryDelay> | undefined,
 ): RetryRules | undefined {
-  const { attempts, retryDelay, deaths, overlapFinalAttempts } = options ?? {}
-  checkBoolean('overlapFinalAttempts', overlapFinalAttempts)
+  const { attempts, retryDelay, deaths, coordinateFinalAttempts } = options ?? {}
+  checkBoolean('coordinateFinalAttempts', coordinateFinalAttempts)
   if (attempts === undefined) {
-    for (const [name, value] of Object.entries({ retryDelay, deaths, overlapFinalAttempts }))
+    for (const [name, value] of Object.entries({ retryDelay, deaths, coordinateFinalAttempts }))
       if (value !== undefined) throw badArguments(`option '${name}' needs the option 'attempts'`)
     return undefined
   }
@@ -137,7 +137,7 @@ export function retryRules(
   const rules = {
     attempts,
     deaths: deaths ?? DEATHS,
-    overlapFinalAttempts: overlapFinalAttempts ?? false,
+    coordinateFinalAttempts: coordinateFinalAttempts ?? false,
   }
   if (typeof retryDelay === 'function')
     return { ...rules, delayMs: DELAY_MS, customDelay: retryDelay }

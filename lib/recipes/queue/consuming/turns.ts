@@ -1,9 +1,10 @@
 /**
- * Lets the final attempts of all queues and processes take turns (final-attempt.ts).
+ * Lets the final attempts of all queues of a thread take turns (final-attempt.ts).
  *
- * The turn is a lock with a wait queue of ephemerals. Each thread has at most one of them, for the
- * next of its applicants. An attempt that goes on without the turn has a `running-` znode instead.
- * Only the holder of the turn creates such a znode, so a holder that sees none is the only final
+ * Coordinated attempts also take turns with those of other processes. For them, the turn is a lock
+ * with a wait queue of ephemerals. Each thread has at most one of them, for the next of its
+ * applicants. An attempt that goes on without the turn has a `running-` znode instead. Only the
+ * holder of the turn creates such a znode, so a holder that sees none is the only coordinated
  * attempt that runs.
  *
  * If the server refuses these znodes, the final attempts of one thread still take turns. The wait
@@ -12,6 +13,7 @@
 import { withoutContext } from '../../../app/api/caller-context.js'
 import { INTERRUPTED, ignore, ignoring, isOneOf } from '../../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
+import type { TimerHandle } from '../../../app/session/lifecycle/port.js'
 import { deleteOwn, enter } from '../../common/contender-znodes.js'
 import { contendersAmong } from '../../common/contenders.js'
 import type { Contender } from '../../common/contenders.js'
@@ -25,6 +27,8 @@ export interface Applicant {
   readonly session: Coordinator
   /** The path of its queue. */
   readonly queue: string
+  /** False if it neither creates nor reads the znodes of the turns. */
+  readonly isCoordinated: boolean
   /** It gets no turn before this time. */
   readonly readyAt: number
   /** Until this time, it also waits for the final attempts that run without the turn. */
@@ -70,18 +74,29 @@ export class Turns {
     return new Promise((resolve) => {
       applicant.onNext(!this.#isHeld && this.#waiting.size === 0)
       this.#waiting.set(applicant, resolve)
-      if (!this.#isServing) void withoutContext(() => this.#serve())
+      if (!this.#isServing) void withoutContext(() => this.#serve(applicant.session))
     })
   }
 
-  async #serve(): Promise<void> {
+  async #serve({ clock }: Coordinator): Promise<void> {
     this.#isServing = true
+    // The loop below can wait for hours, and an applicant holds its queue until it is dismissed.
+    let timer: TimerHandle
+    const sweep = (): void => {
+      this.#firstWanted()
+      timer = clock.setTimer(POLL_MS, sweep)
+    }
+    timer = clock.setTimer(POLL_MS, sweep)
     for (let first; (first = this.#firstWanted());) {
-      const isClear = this.#isClear(await fetchContenders(first.session))
-      const due = [...this.#waiting.keys()].filter((applicant) => mayStart(applicant, isClear))
+      const reader = [...this.#waiting.keys()].find(({ isCoordinated }) => isCoordinated)
+      const contenders = await fetchContenders(reader ?? first)
+      const due = [...this.#waiting.keys()].filter((applicant) =>
+        mayStart(applicant, this.#isClear(applicant.isCoordinated ? contenders : [])),
+      )
       const next = due.find((applicant) => applicant.hasCapacity()) ?? due[0]
       await (next === undefined ? this.#pause(first.session) : this.#offer(next))
     }
+    clock.clearTimer(timer)
     this.#isServing = false
   }
 
@@ -107,12 +122,13 @@ export class Turns {
   /** Gets the turn for the applicant, and resolves when this thread no longer has it. */
   async #offer(applicant: Applicant): Promise<void> {
     const { session } = applicant
-    const own = await createContender(session, TURN_LABEL)
+    const own = await createContender(applicant, TURN_LABEL)
     // The first pauses are short, so that short attempts follow each other quickly.
     for (let pauseMs = 1; applicant.isWanted(); pauseMs = Math.min(pauseMs + 1, POLL_MS)) {
-      const contenders = await fetchContenders(session)
+      const contenders = await fetchContenders(applicant)
       const isBehind = (other: Contender): boolean =>
         own !== undefined && isForTurn(other) && other.sequence < own.sequence
+      if (!this.#waiting.has(applicant)) break
       if (contenders === undefined || contenders.some(isBehind)) await this.#pause(session, pauseMs)
       else if (mayStart(applicant, this.#isClear(contenders)))
         return this.#grant(applicant, own, this.#isClear(contenders))
@@ -141,11 +157,11 @@ export class Turns {
       }
       const isAwaited = async (): Promise<boolean> => {
         if ([...this.#waiting.keys()].some(demandsTurn)) return true
-        const contenders = (await fetchContenders(session)) ?? []
+        const contenders = (await fetchContenders(applicant)) ?? []
         return contenders.some((other) => isForTurn(other) && other.name !== own?.name)
       }
       const pass = async (): Promise<void> => {
-        const running = await createContender(session, RUNNING_LABEL)
+        const running = await createContender(applicant, RUNNING_LABEL)
         this.#running += 1
         end()
         end = (): void => {
@@ -178,8 +194,12 @@ function isForTurn({ label }: Contender): boolean {
   return label.endsWith(TURN_LABEL)
 }
 
-/** Resolves with `undefined` if the server refuses the znode. */
-function createContender(session: Coordinator, label: string): Promise<Contender | undefined> {
+/** Resolves with `undefined` if the applicant needs no znode, or the server refuses it. */
+function createContender(
+  { session, isCoordinated }: Applicant,
+  label: string,
+): Promise<Contender | undefined> {
+  if (!isCoordinated) return Promise.resolve(undefined)
   const creating = async (): Promise<Contender> =>
     enter({ session: session.whole, path: FINAL_ATTEMPTS, label }, undefined)
   const refusals = ['NO_AUTH', 'QUOTA_EXCEEDED', 'OVERLOADED'] as const
@@ -192,7 +212,11 @@ function deleteContender(session: Coordinator, own: Contender | undefined): void
 }
 
 /** Resolves with `undefined` if the read was interrupted, and with none if it was refused. */
-async function fetchContenders(session: Coordinator): Promise<Contender[] | undefined> {
+async function fetchContenders({
+  session,
+  isCoordinated,
+}: Applicant): Promise<Contender[] | undefined> {
+  if (!isCoordinated) return []
   try {
     const names = await fetchChildren(session.whole, FINAL_ATTEMPTS)
     return contendersAmong(FINAL_ATTEMPTS, names, [TURN_LABEL, RUNNING_LABEL])

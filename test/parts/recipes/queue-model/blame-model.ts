@@ -15,7 +15,7 @@ export interface QueuePlan {
   readonly path: string
   readonly concurrency: number
   readonly deaths: number
-  readonly overlapFinalAttempts: boolean
+  readonly coordinateFinalAttempts: boolean
 }
 
 export interface Job {
@@ -75,16 +75,18 @@ export class BlameModel {
     const isNear = other.worker.process === run.worker.process
     // With `deaths: 1`, a first attempt knows only the jobs of its own worker.
     if (excessOf(run) < 0) return other.worker === run.worker
-    return other.worker === run.worker || (excessOf(other) >= 0 && (isNear || this.#hasSharedTurns))
+    const isCoordinated =
+      this.#hasSharedTurns && [run, other].every(({ job }) => job.queue.coordinateFinalAttempts)
+    return other.worker === run.worker || (excessOf(other) >= 0 && (isNear || isCoordinated))
   }
 
   /** Returns a violation if the run must not start beside the other runs of its worker. */
   checkStart(run: Run): string | undefined {
-    if (run.worker.queue.overlapFinalAttempts) return undefined
+    if (run.worker.queue.coordinateFinalAttempts) return undefined
     const rival = [...this.runs].find(
-      (other) => other.worker === run.worker && [run, other].some((one) => excessOf(one) === 0),
+      (other) => other.worker === run.worker && [run, other].some((one) => excessOf(one) >= 0),
     )
-    return rival && `overlap: ${run.job.id} starts beside ${rival.job.id}, in a first final attempt`
+    return rival && `overlap: ${run.job.id} starts beside ${rival.job.id}, in a final attempt`
   }
 
   /** Returns a violation if the job must not have become a dead letter after so many crashes. */
@@ -122,7 +124,7 @@ function waitMsMax(queue: QueuePlan, runs: readonly Run[], jobs: readonly Job[])
   )
   // A final attempt waits for its turn, or for the running jobs, or else runs alone itself.
   const excesses = [...due, ...runs.map(excessOf)]
-  if (!queue.overlapFinalAttempts && excesses.includes(0)) return Infinity
+  if (!queue.coordinateFinalAttempts && excesses.some((excess) => excess >= 0)) return Infinity
   if (runs.length === 0) return due.some((excess) => excess >= 0) ? HOLD_MS : 0
   return Math.max(
     ...due.map((excess) => (excess < 0 ? 0 : PATIENCE_MS * GROWTH ** excess)),

@@ -5,7 +5,7 @@
  * dead after a few crashes, and no other job is left.
  *
  * One seed in four has the usual faults too. The waits and the number of crashes are not checked
- * then. The seed also selects the queues with `overlapFinalAttempts`: none, one or all.
+ * then. The seed also selects the queues with `coordinateFinalAttempts`: none, one or all.
  */
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
 import { PERMS } from '../../../../lib/core/protocol/acl.js'
@@ -24,8 +24,8 @@ const END_MS = 900_000
 const EXTRA_CRASHES_MAX = 6
 
 const hasFaults = (seed: number): boolean => seed % 4 === 0
-const overlappingOf = (seed: number): readonly string[] => [[], ['b'], ['a', 'b', 'c']][seed % 3]!
-/** One process works on one queue, without `overlapFinalAttempts`. */
+const coordinatedOf = (seed: number): readonly string[] => [[], ['b'], ['a', 'b', 'c']][seed % 3]!
+/** One process works on one queue, without `coordinateFinalAttempts`. */
 const hasOneWorker = (seed: number): boolean => seed % 9 === 6
 
 export const queueBlameProperty: Property<Coordinator> = {
@@ -62,7 +62,7 @@ class BlameSubject implements Subject<Coordinator> {
       path: `/blame/${name}`,
       concurrency: dice.pick([1, 1, 3]),
       deaths,
-      overlapFinalAttempts: overlappingOf(trial.seed).includes(name),
+      coordinateFinalAttempts: coordinatedOf(trial.seed).includes(name),
     }))
     const home = trial.hasClients ? FIRST_CLIENT : 1
     const share = hasOneWorker(trial.seed) ? 1 : dice.pick([0, 0.5, 1])
@@ -106,7 +106,7 @@ class BlameSubject implements Subject<Coordinator> {
         .consume((_, item) => this.#run(user, worker, item), {
           concurrency: worker.queue.concurrency,
           deaths: worker.queue.deaths,
-          overlapFinalAttempts: worker.queue.overlapFinalAttempts,
+          coordinateFinalAttempts: worker.queue.coordinateFinalAttempts,
           attempts: 100,
           signal: ending.signal,
           onError: (error, item) => this.#onError(error, item),

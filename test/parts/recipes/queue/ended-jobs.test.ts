@@ -239,7 +239,7 @@ test('crashes make a dead letter only if the latest was alone, and its error cou
     [2, ['/lived', '/shared'], true, `2 sessions have ${lived}`],
   ]
   for (const [deaths, crashRecords, isFinal, reason] of rows) {
-    const rules = { attempts: 1, delayMs: 0, deaths, overlapFinalAttempts: false }
+    const rules = { attempts: 1, delayMs: 0, deaths, coordinateFinalAttempts: false }
     const crashes = await fetchCrashes({ session: zk, crashRecords })
     t.deepEqual(
       [isFinalAttempt(rules, crashRecords), deadLetterReason(rules, crashes)],

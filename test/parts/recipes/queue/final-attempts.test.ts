@@ -8,7 +8,7 @@ import type { Ensemble } from '../../../../lib/testing/index.js'
 import { namesIn, scene } from '../support.js'
 
 const TURNS = '/zookeeper/final-attempts'
-const OVERLAP = { deaths: 2, overlapFinalAttempts: true }
+const COORDINATED = { deaths: 2, coordinateFinalAttempts: true }
 const never = (): Promise<void> => new Promise(() => undefined)
 
 /** Puts a job, with the delivery records of earlier crashes. */
@@ -98,33 +98,33 @@ test('later jobs do not overtake a final attempt that waits for a short one', as
   t.deepEqual(runs, ['first', 'second'])
 })
 
-test('with overlap, a final attempt does not starve behind long jobs while an endless one runs elsewhere', async (t) => {
+test('a coordinated final attempt does not starve behind long jobs while an endless one runs elsewhere', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two] = sessions
   const runs: string[] = []
   await put(one, '/a', 'endless', '')
-  work(one, '/a', never, { deaths: 2 })
+  work(one, '/a', never, COORDINATED)
   await world.advance(15_000)
   await put(two, '/b', 'suspect', '')
   for (const name of ['b1', 'b2', 'b3']) await put(two, '/b', name)
-  work(two, '/b', (name) => (runs.push(name), world.advance(25_000)), OVERLAP)
+  work(two, '/b', (name) => (runs.push(name), world.advance(25_000)), COORDINATED)
   await world.advance(60_000)
   t.deepEqual(runs, ['b1', 'suspect', 'b2'])
 })
 
-test('with overlap, a final attempt whose worker is full leaves the queue to another worker of its session', async (t) => {
+test('a coordinated final attempt whose worker is full leaves the queue to another worker of its session', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two] = sessions
   const runs: string[] = []
   await put(one, '/a', 'short', '')
-  work(one, '/a', () => world.advance(5000), { deaths: 2 })
+  work(one, '/a', () => world.advance(5000), COORDINATED)
   await world.advance(200)
   await put(two, '/b', 'suspect', '')
   await put(two, '/b', 'endless')
   const job = (name: string): unknown => (name === 'endless' ? never() : runs.push(name))
-  work(two, '/b', job, OVERLAP)
+  work(two, '/b', job, COORDINATED)
   await world.advance(3000)
-  work(two, '/b', job, OVERLAP)
+  work(two, '/b', job, COORDINATED)
   await world.advance(30_000)
   await put(two, '/b', 'fresh')
   await world.advance(1000)
@@ -133,10 +133,10 @@ test('with overlap, a final attempt whose worker is full leaves the queue to ano
 
 test('the final attempts of a full worker do not keep the turn from an idle one', async (t) => {
   const { world, sessions } = await scene(t)
-  const [one, two] = sessions
+  const [one] = sessions
   const runs: string[] = []
-  await put(two, '/c', 'short', '')
-  work(two, '/c', () => world.advance(5000), { deaths: 2 })
+  await put(one, '/c', 'short', '')
+  work(one, '/c', () => world.advance(5000), { deaths: 2 })
   for (let count = 0; count < 10; count += 1) await put(one, '/a', 'endless', '')
   work(one, '/a', never, { deaths: 2 })
   await world.advance(30_000)
@@ -152,7 +152,7 @@ test('under a full quota, a final attempt that cedes leaves the record that rais
   await put(one, '/a', 'slow', '')
   await put(one, '/a', 'fresh')
   await one.setQuota('/a', { hardCount: 1, reserve: true })
-  work(one, '/a', never, { ...OVERLAP, concurrency: 2 })
+  work(one, '/a', never, { ...COORDINATED, concurrency: 2 })
   await world.advance(3000)
   const { data, stat } = one.getDataSync(`/a/begun/${namesIn(one, '/a/begun').at(-1)}`)
   t.deepEqual([String(data), stat.version], ['ceded', 0])
@@ -162,7 +162,7 @@ test('processes hand the turn over without a pause of their own for each job', a
   const { world, sessions } = await scene(t)
   let done = 0
   for (let count = 0; count < 100; count += 1) await put(sessions[0], '/a', 'suspect', '')
-  for (const session of sessions) work(session, '/a', () => (done += 1), { deaths: 2 })
+  for (const session of sessions) work(session, '/a', () => (done += 1), COORDINATED)
   await world.advance(4000)
   t.is(done, 100)
 })
@@ -178,16 +178,16 @@ test('of the records that a serial worker of 0.8.0 has left, only the latest dec
   t.deepEqual([runs, await deadIn(one, '/a')], [['excused'], ['guilty']])
 })
 
-test('with overlap, a final attempt that waits for its turn leaves its worker to other jobs, and names no queue', async (t) => {
+test('a coordinated final attempt that waits for its turn leaves its worker to other jobs, and names no queue', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two] = sessions
   const runs: string[] = []
   await put(one, '/a', 'long', '')
-  work(one, '/a', never, { deaths: 2 })
+  work(one, '/a', never, COORDINATED)
   await world.advance(100)
   for (let count = 0; count < 3; count += 1) await put(two, '/b', 'suspect', '')
   await put(two, '/b', 'fresh')
-  work(two, '/b', (name) => runs.push(name), OVERLAP)
+  work(two, '/b', (name) => runs.push(name), COORDINATED)
   await world.advance(5000)
   t.deepEqual(runs, ['fresh'])
   t.regex(namesIn(one, TURNS).join(), /^\d+-turn-\d+,\d+-turn-\d+$/)
@@ -200,7 +200,7 @@ test('a job that waits for the turn in two processes does not make its own attem
   const { world, sessions } = await scene(t)
   const [one] = sessions
   await put(one, '/a', 'slow', '')
-  for (const session of sessions) work(session, '/a', never, { deaths: 2, concurrency: 2 })
+  for (const session of sessions) work(session, '/a', never, { ...COORDINATED, concurrency: 2 })
   await world.advance(30_000)
   const records = namesIn(one, '/a/begun').map((name) => one.getDataSync(`/a/begun/${name}`))
   t.deepEqual(
@@ -209,7 +209,7 @@ test('a job that waits for the turn in two processes does not make its own attem
   )
 })
 
-test('with overlap, a final attempt starts beside a job of its queue that never ends', async (t) => {
+test('a coordinated final attempt starts beside a job of its queue that never ends', async (t) => {
   const { world, sessions } = await scene(t)
   const [one] = sessions
   const runs: string[] = []
@@ -217,7 +217,7 @@ test('with overlap, a final attempt starts beside a job of its queue that never 
   await put(one, '/a', 'endless')
   await put(one, '/a', 'suspect', '')
   await put(one, '/a', 'fresh')
-  work(one, '/a', job, { ...OVERLAP, concurrency: 2 })
+  work(one, '/a', job, { ...COORDINATED, concurrency: 2 })
   await world.advance(12_000)
   t.deepEqual([runs, namesIn(one, TURNS)], [['suspect', 'fresh'], []])
 })
@@ -227,9 +227,9 @@ test('a worker that stops gives up its place in the wait for the turn', async (t
   const [one, two] = sessions
   const stopping = new AbortController()
   await put(one, '/a', 'long', '')
-  work(one, '/a', never, { deaths: 2 })
+  work(one, '/a', never, COORDINATED)
   await put(two, '/b', 'suspect', '')
-  const options = { attempts: 1, deaths: 2, signal: stopping.signal }
+  const options = { attempts: 1, ...COORDINATED, signal: stopping.signal }
   const working = new Queue(two, '/b').consume(() => t.fail(), options)
   await world.advance(1000)
   stopping.abort(new Error('enough'))
@@ -283,13 +283,13 @@ test('a slow poison job in a busy queue is a dead letter after exactly `deaths` 
 
 test('a final attempt that passes the turn on, or starts beside another, still holds its queue', async (t) => {
   const { world, sessions } = await scene(t)
-  const [one, two] = sessions
+  const [one] = sessions
   const { log, job } = timedJob(world)
   await put(one, '/a', 'a 60000', '')
   await put(one, '/b', 'b 30000', '')
   work(one, '/a', job, { deaths: 2, concurrency: 2 })
   await world.advance(500)
-  work(two, '/b', job, { deaths: 2, concurrency: 2 })
+  work(one, '/b', job, { deaths: 2, concurrency: 2 })
   await world.advance(15_000)
   await put(one, '/a', 'afterA')
   await put(one, '/b', 'afterB')
@@ -299,33 +299,33 @@ test('a final attempt that passes the turn on, or starts beside another, still h
 
 test('a final attempt that waits for the running jobs of its queue leaves the turn to others', async (t) => {
   const { world, sessions } = await scene(t)
-  const [one, two] = sessions
+  const [one] = sessions
   const { log, job } = timedJob(world)
   await put(one, '/a', 'parent 20000')
   for (let count = 0; count < 2; count += 1) await put(one, '/a', 'suspect', '')
   work(one, '/a', job, { deaths: 2, concurrency: 4 })
   await world.advance(1000)
-  await put(two, '/b', 'child', '')
-  work(two, '/b', job, { deaths: 2 })
+  await put(one, '/b', 'child', '')
+  work(one, '/b', job, { deaths: 2 })
   await world.advance(1000)
   t.is(log.join(' '), '+parent +child -child')
 })
 
-test('no later job overtakes an item’s first final attempt, so it may wait for that item', async (t) => {
+test('no later job overtakes a final attempt, so it may wait for that job', async (t) => {
   const { world, sessions } = await scene(t)
-  const [one, two] = sessions
+  const [one] = sessions
   const { log, job } = timedJob(world)
   await put(one, '/a', 'endless', '')
   work(one, '/a', never, { deaths: 2 })
   await world.advance(200)
-  for (const name of ['first', 'second']) await put(two, '/b', name, '')
-  await put(two, '/b', 'later')
-  work(two, '/b', job, { deaths: 2, concurrency: 4 })
+  for (const name of ['first', 'second']) await put(one, '/b', name, '')
+  await put(one, '/b', 'later')
+  work(one, '/b', job, { deaths: 2, concurrency: 4 })
   await world.advance(30_000)
   t.is(log.join(' '), '+first -first +second -second +later -later')
 })
 
-test('no later job overtakes a first final attempt that follows the burial of another job', async (t) => {
+test('no later job overtakes a final attempt that follows the burial of another job', async (t) => {
   const { world, sessions } = await scene(t)
   const [one] = sessions
   const { log, job } = timedJob(world)
@@ -360,16 +360,16 @@ test('a final attempt of a busy worker does not starve behind an endless one of 
   await world.advance(500)
   await put(one, '/b', 'suspect', '')
   for (let count = 0; count < 20; count += 1) await put(one, '/b', 'later 2000')
-  work(one, '/b', job, OVERLAP)
+  work(one, '/b', job, COORDINATED)
   await world.advance(25_000)
   t.true(log.includes('+suspect'))
 })
 
-test('a job that overtakes a repeated final attempt can wait for that attempt', async (t) => {
+test('a job that overtakes a coordinated final attempt can wait for that attempt', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two] = sessions
   await put(one, '/a', 'other', '')
-  work(one, '/a', () => world.advance(5000), { deaths: 2 })
+  work(one, '/a', () => world.advance(5000), COORDINATED)
   await world.advance(200)
   await put(two, '/b', 'suspect', '', '')
   await put(two, '/b', 'later')
@@ -378,7 +378,7 @@ test('a job that overtakes a repeated final attempt can wait for that attempt', 
     runs.push(name)
     while (!runs.includes('suspect')) await world.advance(1000)
   }
-  work(two, '/b', job, { deaths: 2, concurrency: 2 })
+  work(two, '/b', job, { ...COORDINATED, concurrency: 2 })
   await world.advance(60_000)
   t.deepEqual([runs, namesIn(two, '/b/items')], [['later', 'suspect'], []])
 })
@@ -399,18 +399,18 @@ for (const [name, earlier, later, runningMs] of [
     t.regex(log.join(' '), /\+earlier .*\+later/)
   })
 
-test('a final attempt whose worker stays full does not take the turn again and again', async (t) => {
+test('a coordinated final attempt whose worker stays full does not take the turn again and again', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two] = sessions
   await put(two, '/c', 'other', '')
-  work(two, '/c', () => world.advance(5000), { deaths: 2 })
+  work(two, '/c', () => world.advance(5000), COORDINATED)
   await world.advance(200)
   await put(one, '/a', 'suspect', '')
   await put(one, '/a', 'endless')
-  work(one, '/a', never, OVERLAP)
+  work(one, '/a', never, COORDINATED)
   await world.advance(10_000)
   for (let count = 0; count < 8; count += 1) await put(two, '/b', 'quick', '')
-  work(two, '/b', () => undefined, { deaths: 2 })
+  work(two, '/b', () => undefined, COORDINATED)
   await world.advance(15_000)
   t.deepEqual(namesIn(two, '/b/items'), [])
 })
@@ -419,16 +419,94 @@ test('the option of the worker that makes a final attempt applies to all workers
   const { world, sessions } = await scene(t)
   const [one] = sessions
   const logs: string[] = []
-  for (const overlapFinalAttempts of [false, true]) {
-    const queue = `/${overlapFinalAttempts}`
+  for (const coordinateFinalAttempts of [false, true]) {
+    const queue = `/${coordinateFinalAttempts}`
     const { log, job } = timedJob(world)
     await put(one, queue, 'suspect 30000', '')
-    work(one, queue, job, { deaths: 2, overlapFinalAttempts })
+    work(one, queue, job, { deaths: 2, coordinateFinalAttempts })
     await world.advance(500)
     await put(one, queue, 'fresh')
-    work(one, queue, job, { deaths: 2, overlapFinalAttempts: !overlapFinalAttempts })
+    work(one, queue, job, { deaths: 2, coordinateFinalAttempts: !coordinateFinalAttempts })
     await world.advance(35_000)
     logs.push(log.join(' '))
   }
   t.deepEqual(logs, ['+suspect -suspect +fresh -fresh', '+suspect +fresh -fresh -suspect'])
+})
+
+test('only with the option does a final attempt wait for another process, or create a znode', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one, two, three] = sessions
+  const runs: string[] = []
+  for (const queue of ['/a', '/b', '/c', '/d']) await put(one, queue, queue, '')
+  work(one, '/a', () => world.advance(2000), { deaths: 2 })
+  await world.advance(3000)
+  t.is(one.existsSync(TURNS), null)
+  work(one, '/b', never, COORDINATED)
+  await world.advance(500)
+  work(two, '/c', (name) => runs.push(name), COORDINATED)
+  work(three, '/d', (name) => runs.push(name), { deaths: 2 })
+  await world.advance(1000)
+  t.deepEqual(runs, ['/d'])
+})
+
+test('a poison job has exactly `deaths` crashes beside a long final attempt of another process', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [, two] = sessions
+  await put(two, '/c', 'endless', '')
+  work(two, '/c', never, { deaths: 2 })
+  await put(two, '/b', 'killer')
+  t.is(await crashesOf(world, sessions, { deaths: 2 }), 2)
+  t.deepEqual(await deadIn(two, '/b', '/c'), ['killer'])
+})
+
+test('a queue goes on when its waiting final attempt is removed, although the turn is still taken', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one] = sessions
+  const { log, job } = timedJob(world)
+  await put(one, '/a', 'endless', '')
+  work(one, '/a', never, { deaths: 2 })
+  await world.advance(500)
+  await put(one, '/b', 'suspect', '')
+  work(one, '/b', job, { deaths: 2 })
+  await world.advance(1000)
+  await new Queue(one, '/b').clear('waiting')
+  await put(one, '/b', 'fresh')
+  await world.advance(1000)
+  t.deepEqual(log, ['+fresh', '-fresh'])
+})
+
+for (const pauseMs of [0, 50, 3000])
+  test(`no later job overtakes a waiting final attempt after a pause of ${pauseMs} ms`, async (t) => {
+    const { world, sessions } = await scene(t)
+    const [one] = sessions
+    const { log, job } = timedJob(world)
+    await put(one, '/a', 'other', '')
+    work(one, '/a', () => world.advance(8000), { deaths: 2 })
+    await world.advance(500)
+    await put(one, '/b', 'suspect', '')
+    await put(one, '/b', 'later')
+    work(one, '/b', job, { deaths: 2, concurrency: 4 })
+    await world.advance(1500)
+    const queue = new Queue(one, '/b')
+    await queue.pause()
+    await world.advance(pauseMs)
+    await queue.resume()
+    await world.advance(10_000)
+    t.is(log.join(' '), '+suspect -suspect +later -later')
+  })
+
+test('final attempts keep their order when the rate is used up', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one] = sessions
+  const { log, job } = timedJob(world)
+  const queue = new Queue(one, '/a')
+  for (let count = 0; count < 60; count += 1) await queue.put('early')
+  work(one, '/a', job, { deaths: 2, concurrency: 4, rate: { limit: 60, interval: 10_000 } })
+  await world.advance(2000)
+  await queue.pause()
+  for (const name of ['first', 'second']) await put(one, '/a', name, '')
+  log.length = 0
+  await queue.resume()
+  await world.advance(30_000)
+  t.is(log.join(' '), '+first -first +second -second')
 })

@@ -135,13 +135,13 @@ test('wrong options of a queue are refused with their names', async (t) => {
     [/'deaths'.*0/, () => queue.consume(consumer, { attempts: 1, deaths: 0 })],
     [/'deaths' needs the option 'attempts'/, () => queue.consume(consumer, { deaths: 1 })],
     [
-      /'overlapFinalAttempts' needs the option 'attempts'/,
-      () => queue.consume(consumer, { overlapFinalAttempts: true }),
+      /'coordinateFinalAttempts' needs the option 'attempts'/,
+      () => queue.consume(consumer, { coordinateFinalAttempts: true }),
     ],
     [
-      /'overlapFinalAttempts'.*2000/,
+      /'coordinateFinalAttempts'.*2000/,
       // @ts-expect-error -- not a boolean
-      () => queue.consume(consumer, { attempts: 1, overlapFinalAttempts: 2000 }),
+      () => queue.consume(consumer, { attempts: 1, coordinateFinalAttempts: 2000 }),
     ],
     [/'temporary'/, async () => new Queue(sessions[0], '/jobs', { temporary: 1 as never })],
   ] as const) {
