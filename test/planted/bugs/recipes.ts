@@ -295,7 +295,7 @@ export const RECIPES: readonly Bug[] = [
     edits: [
       [
         'recipes/queue/consuming/turns.js',
-        'this.#running === 0 && contenders?.every(isForTurn) === true',
+        'this.#running.size === 0 && contenders?.every(isForTurn) === true',
         'true',
       ],
     ],

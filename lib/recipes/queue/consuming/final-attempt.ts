@@ -140,6 +140,7 @@ export class FinalAttempt {
       isCoordinated: this.#isCoordinated,
       readyAt: this.#askedAt + ceded * DEFERENCE_MS,
       patientUntil: this.#askedAt + this.#patienceMs,
+      patienceMs: this.#patienceMs,
       isWanted: () => this.#isWanted,
       hasCapacity,
       onNext: (isNext) => update({ isNext }),

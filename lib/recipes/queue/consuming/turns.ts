@@ -33,6 +33,8 @@ export interface Applicant {
   readonly readyAt: number
   /** Until this time, it also waits for the final attempts that run without the turn. */
   readonly patientUntil: number
+  /** Unless it is coordinated, it does not wait for an attempt that has run for this long. */
+  readonly patienceMs: number
   /** False if it no longer needs a turn. */
   isWanted(): boolean
   /** True if its worker could start it now. */
@@ -58,8 +60,8 @@ export class Turns {
    * The applicants in the order in which they get the turn, each with the function that answers it.
    */
   readonly #waiting = new Map<Applicant, (turn: Turn | undefined) => void>()
-  /** The number of this thread's attempts that have passed the turn on, and still run. */
-  #running = 0
+  /** This thread's attempts that have passed the turn on and still run, and when each got it. */
+  readonly #running = new Map<Applicant, number>()
   #isHeld = false
   #isServing = false
 
@@ -90,10 +92,9 @@ export class Turns {
     for (let first; (first = this.#firstWanted());) {
       const reader = [...this.#waiting.keys()].find(({ isCoordinated }) => isCoordinated)
       const contenders = await fetchContenders(reader ?? first)
-      const due = [...this.#waiting.keys()].filter((applicant) =>
-        mayStart(applicant, this.#isClear(applicant.isCoordinated ? contenders : [])),
+      const next = [...this.#waiting.keys()].find((applicant) =>
+        this.#mayStart(applicant, applicant.isCoordinated ? contenders : []),
       )
-      const next = due.find((applicant) => applicant.hasCapacity()) ?? due[0]
       await (next === undefined ? this.#pause(first.session) : this.#offer(next))
     }
     clock.clearTimer(timer)
@@ -111,7 +112,15 @@ export class Turns {
   }
 
   #isClear(contenders: readonly Contender[] | undefined): boolean {
-    return this.#running === 0 && contenders?.every(isForTurn) === true
+    return this.#running.size === 0 && contenders?.every(isForTurn) === true
+  }
+
+  #mayStart(applicant: Applicant, contenders: readonly Contender[] | undefined): boolean {
+    const { session, isCoordinated, readyAt, patientUntil, patienceMs } = applicant
+    const now = session.clock.mono()
+    // Otherwise each final attempt of a queue would wait anew for the same long one.
+    const isFutile = !isCoordinated && now >= Math.max(...this.#running.values()) + patienceMs
+    return now >= readyAt && (this.#isClear(contenders) || now >= patientUntil || isFutile)
   }
 
   #pause({ clock }: Coordinator, pauseMs = POLL_MS): Promise<void> {
@@ -130,7 +139,7 @@ export class Turns {
         own !== undefined && isForTurn(other) && other.sequence < own.sequence
       if (!this.#waiting.has(applicant)) break
       if (contenders === undefined || contenders.some(isBehind)) await this.#pause(session, pauseMs)
-      else if (mayStart(applicant, this.#isClear(contenders)))
+      else if (this.#mayStart(applicant, contenders))
         return this.#grant(applicant, own, this.#isClear(contenders))
       else break
     }
@@ -148,6 +157,7 @@ export class Turns {
         this.#waiting.set(other, answerOther)
     }
     this.#isHeld = true
+    const grantedAt = session.clock.mono()
     return new Promise((resolve) => {
       let end = (): void => {
         deleteContender(session, own)
@@ -162,11 +172,11 @@ export class Turns {
       }
       const pass = async (): Promise<void> => {
         const running = await createContender(applicant, RUNNING_LABEL)
-        this.#running += 1
+        this.#running.set(applicant, grantedAt)
         end()
         end = (): void => {
           deleteContender(session, running)
-          this.#running -= 1
+          this.#running.delete(applicant)
         }
       }
       answer({ isExclusive, isAwaited, pass, end: () => end() })
@@ -177,11 +187,6 @@ export class Turns {
 class Threads {
   /** By `jobs.all`, because separate clients of the same servers act like separate processes. */
   readonly threads = new WeakMap<object, Turns>()
-}
-
-function mayStart({ session, readyAt, patientUntil }: Applicant, isClear: boolean): boolean {
-  const now = session.clock.mono()
-  return now >= readyAt && (isClear || now >= patientUntil)
 }
 
 /** A busy worker has capacity only while it has the turn, and holds its other jobs back. */

@@ -136,12 +136,12 @@ test('the final attempts of a full worker do not keep the turn from an idle one'
   const [one] = sessions
   const runs: string[] = []
   await put(one, '/c', 'short', '')
-  work(one, '/c', () => world.advance(5000), { deaths: 2 })
+  work(one, '/c', () => world.advance(5000), COORDINATED)
   for (let count = 0; count < 10; count += 1) await put(one, '/a', 'endless', '')
-  work(one, '/a', never, { deaths: 2 })
+  work(one, '/a', never, COORDINATED)
   await world.advance(30_000)
   await put(one, '/b', 'suspect', '')
-  work(one, '/b', (name) => runs.push(name), { deaths: 2 })
+  work(one, '/b', (name) => runs.push(name), COORDINATED)
   await world.advance(25_000)
   t.deepEqual(runs, ['suspect'])
 })
@@ -343,10 +343,10 @@ test('the queues of a process take turns, however many final attempts one of the
   const [one] = sessions
   const { log, job } = timedJob(world)
   for (let count = 0; count < 5; count += 1) await put(one, '/a', 'a 3000', '')
-  work(one, '/a', job, { deaths: 2, concurrency: 5 })
+  work(one, '/a', job, { ...COORDINATED, concurrency: 5 })
   await world.advance(500)
   await put(one, '/b', 'b', '')
-  work(one, '/b', job, { deaths: 2 })
+  work(one, '/b', job, COORDINATED)
   await world.advance(20_000)
   t.regex(log.join(' '), /^(\+a -a ){1,2}\+b -b/)
 })
@@ -509,4 +509,16 @@ test('final attempts keep their order when the rate is used up', async (t) => {
   await queue.resume()
   await world.advance(30_000)
   t.is(log.join(' '), '+first -first +second -second')
+})
+
+test('the final attempts of a queue wait only once for the same long one of another queue', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one] = sessions
+  await put(one, '/a', 'endless', '')
+  work(one, '/a', never, { deaths: 2 })
+  await world.advance(500)
+  for (let count = 0; count < 10; count += 1) await put(one, '/b', 'suspect', '')
+  work(one, '/b', () => undefined, { deaths: 2, concurrency: 10 })
+  await world.advance(15_000)
+  t.deepEqual(namesIn(one, '/b/items'), [])
 })
