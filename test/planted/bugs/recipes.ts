@@ -285,9 +285,9 @@ export const RECIPES: readonly Bug[] = [
   },
   {
     name: 'turn-per-queue',
-    description: 'without the znodes of turns, the final attempts of one process run together',
+    description: 'the final attempts of one process run together',
     edits: [['recipes/queue/consuming/consume-loop.js', 'Turns.of(this.#session)', 'new Turns()']],
-    checks: [{ kind: 'recipe', name: 'queue-blame', seed: 28 }],
+    checks: [{ kind: 'recipe', name: 'queue-blame', seed: 9 }],
   },
   {
     name: 'passed-turn-forgotten',
@@ -334,7 +334,7 @@ export const RECIPES: readonly Bug[] = [
         'turn.isExclusive',
       ],
     ],
-    checks: [{ kind: 'recipe', name: 'queue-blame', seed: 173 }],
+    checks: [{ kind: 'recipe', name: 'queue-blame', seed: 20 }],
   },
   {
     name: 'final-attempt-always-overlaps',
