@@ -344,6 +344,10 @@ export class ConsumeLoop {
 
   /** Starts the final attempts among the first claims. While they wait, they use no capacity. */
   #startFinalAttempts(rules: RetryRules, claims: readonly Claim[]): void {
+    // The index learns of the end only later. Until then, each attempt would end at once and offer
+    // its item again, without ever returning to the event loop.
+    const { endReason } = this.#session
+    if (endReason !== undefined) return this.#ending.abort(endReason)
     const worker = {
       rules,
       admission: this.#admission,

@@ -6,6 +6,7 @@ import { Queue } from '../../../../lib/recipes/index.js'
 import type { ConsumeOptions } from '../../../../lib/recipes/index.js'
 import type { Ensemble } from '../../../../lib/testing/index.js'
 import { namesIn, scene } from '../support.js'
+import { clientOf, oneVoter } from './small-state.js'
 
 const TURNS = '/zookeeper/final-attempts'
 const COORDINATED = { deaths: 2, coordinateFinalAttempts: true }
@@ -522,3 +523,17 @@ test('the final attempts of a queue wait only once for the same long one of anot
   await world.advance(15_000)
   t.deepEqual(namesIn(one, '/b/items'), [])
 })
+
+for (const kind of ['replica', 'client'])
+  test(`a ${kind} can close while a final attempt waits for a running job`, async (t) => {
+    const { world, zk } = await oneVoter(t)
+    const session = kind === 'client' ? await clientOf(world) : await zk.replica.openSession()
+    await put(zk, '/a', 'running')
+    await put(zk, '/a', 'suspect', '')
+    const options = { attempts: 1, deaths: 2, concurrency: 2, onError: () => undefined }
+    const working = new Queue(session, '/a').consume(() => world.advance(5000), options)
+    const ended = t.throwsAsync(working, { code: 'SESSION_CLOSED' })
+    await world.advance(1000)
+    await session.close()
+    await ended
+  })
