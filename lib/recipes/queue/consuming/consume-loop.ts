@@ -21,7 +21,7 @@ import type { Coordinator } from '../../../app/session/coordinator.js'
 import { sendBatch, withoutChecks } from '../../common/batches.js'
 import type { Part, Results } from '../../common/batches.js'
 import { abortable } from '../../common/requests.js'
-import { sleep } from '../../common/wait-for.js'
+import { sleep, waitFor } from '../../common/wait-for.js'
 import { callJob } from './job-call.js'
 import type { Job } from './job-call.js'
 import { JobThrottle } from './job-throttle.js'
@@ -187,6 +187,8 @@ export class ConsumeLoop {
     if (rules) void index.lookUpQuota()
     if (this.#plan.showsPresence) showPresence(session, queue, ending.signal)
     const { onEnd } = this.#waiter
+    // The index reports the end of the session only while this loop waits for an item.
+    waitFor(session, () => undefined, { signal: ending.signal }).catch(onEnd)
     if (keepDead) trimDeadLetters(session, queue, keepDead, ending.signal).catch(onEnd)
     if (keepCompleted) trimCompleted(session, queue, keepCompleted, ending.signal).catch(onEnd)
     const stopSchedules = this.#plan.runSchedules(index)

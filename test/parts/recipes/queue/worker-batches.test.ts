@@ -186,3 +186,17 @@ test('a result is sent at once, or at the end of the tick while a lock is in fli
     t.regex((isInFlight ? late : early).join(), /delete/)
   }
 })
+
+test('consume ends with its session while it waits for the rate', async (t) => {
+  const { world, zk, queue } = await oneVoter(t)
+  const session = await zk.replica.openSession()
+  for (const name of ['first', 'second']) await queue.put(name)
+  const rate = { limit: 1, interval: 600_000 }
+  const working = new Queue(session, '/q').consume(() => undefined, { rate })
+  const ended = t.throwsAsync(working, { code: 'SESSION_CLOSED' })
+  await world.advance(1000)
+  const closedAt = world.now
+  await session.close()
+  await ended
+  t.true(world.now - closedAt < 1000)
+})
