@@ -10,7 +10,7 @@
  * file beside it, `N.db.witness`, stores the newest generation with an acknowledged write. A
  * database with that generation is complete.
  */
-import { closeSync, fdatasyncSync, fstatSync, ftruncateSync, writeSync } from 'node:fs'
+import { fdatasyncSync, fstatSync, ftruncateSync, writeSync } from 'node:fs'
 import type Database from 'better-sqlite3'
 import { openSync, readText } from '../platform/files.js'
 import { exists } from '../platform/presence.js'
@@ -18,7 +18,7 @@ import { checksumOfRow } from './checksum.js'
 import { accessErrorOf, createFile, openNewFile } from './file-access.js'
 import type { MetaRow } from './meta-row.js'
 import type { Position } from './position-row.js'
-import { syncInBackground } from './sync-thread.js'
+import { closeAfterSyncs, syncInBackground } from './sync-thread.js'
 
 /**
  * The first generation after each opening of the database is a multiple of this number. Later ones
@@ -95,7 +95,7 @@ export class AckedGeneration {
   }
 
   close(): void {
-    closeSync(this.#file)
+    closeAfterSyncs(this.#file)
   }
 
   /** Writes in place, so that a crash cannot leave the file empty. */

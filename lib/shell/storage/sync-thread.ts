@@ -3,7 +3,7 @@
  * `fs.fsync` would wait in libuv's pool behind the application's hashes, lookups and file calls.
  * Deno cannot use that thread, and so uses `fs.fsync`.
  */
-import { fsync, fsyncSync } from 'node:fs'
+import { closeSync, fsync, fsyncSync } from 'node:fs'
 import { promisify } from 'node:util'
 import { Worker } from 'node:worker_threads'
 import { ignore } from '../logging/ignored-errors.js'
@@ -71,12 +71,37 @@ class SyncThread {
 }
 
 let thread: SyncThread | undefined
+/** The descriptors with syncs in flight: their number, and whether the last one must close it. */
+const inUse = new Map<number, { syncs: number; mustClose: boolean }>()
 
 /**
  * Resolves when the file is on the disk. Blocks instead if no thread can be started, as at a limit
  * on the number of threads.
  */
 export async function syncInBackground(file: number): Promise<void> {
+  const use = inUse.get(file) ?? { syncs: 0, mustClose: false }
+  inUse.set(file, use)
+  use.syncs += 1
+  try {
+    await sync(file)
+  } finally {
+    use.syncs -= 1
+    if (use.syncs === 0) inUse.delete(file)
+    if (use.syncs === 0 && use.mustClose) closeSync(file)
+  }
+}
+
+/**
+ * Closes a descriptor once no sync in flight needs it. The thread may begin a sync late, and would
+ * then fail, or sync another file that has got the same number.
+ */
+export function closeAfterSyncs(file: number): void {
+  const use = inUse.get(file)
+  if (use === undefined) closeSync(file)
+  else use.mustClose = true
+}
+
+async function sync(file: number): Promise<void> {
   // In Deno, a file descriptor is valid only in the thread that has opened it.
   if (process.versions['deno'] !== undefined) return promisify(fsync)(file)
   if (thread?.hasEnded !== false) thread = tryToStart()

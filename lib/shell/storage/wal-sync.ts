@@ -20,7 +20,7 @@
 import { closeSync, fsyncSync, ftruncateSync } from 'node:fs'
 import { assert } from '../../core/base/assert.js'
 import { openSync } from '../platform/files.js'
-import { syncInBackground } from './sync-thread.js'
+import { closeAfterSyncs, syncInBackground } from './sync-thread.js'
 
 export class WalSync {
   /**
@@ -79,7 +79,7 @@ export class WalSync {
     try {
       closeSync(this.#file)
     } finally {
-      closeSync(this.#backgroundFile)
+      closeAfterSyncs(this.#backgroundFile)
     }
   }
 }
