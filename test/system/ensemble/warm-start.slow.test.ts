@@ -25,6 +25,9 @@ async function begin(t: ExecutionContext) {
 for (const way of ['kill', 'drain', 'exit'] as const) {
   test(`${way}: the successor loads nothing, keeps its id, and leaves two usable databases`, async (t) => {
     const { joinOne, voter, successor } = await begin(t)
+    // The successor has joined by a snapshot. Its log must get a txn that the voter's disk knows
+    // to be decided, and a write stores that only about earlier txns.
+    for (const path of ['/b', '/c', '/d']) await successor.call('create', path, '')
     await (way === 'kill' ? voter.kill() : voter.call(way))
     if (way === 'exit') await voter.ended
     await successor.call('setMany', '/a', 500, 200)
