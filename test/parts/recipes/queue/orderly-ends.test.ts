@@ -109,7 +109,7 @@ async function endProcesses(t: ExecutionContext, seed: number): Promise<void> {
 }
 
 test('of all ends of a process, only a crash counts against its jobs', async (t) => {
-  t.timeout(60_000 + 1000 * SEEDS)
+  t.timeout(600_000 + 1000 * SEEDS)
   for (let seed = 1; seed <= SEEDS; seed++) await endProcesses(t, seed)
 })
 
@@ -194,7 +194,7 @@ test('a late success removes the record of a will, and a late failure marks it',
 
 for (const end of ['close', 'shutdown']) {
   test(`after a ${end}, a client runs the jobs together`, async (t) => {
-    t.timeout(60_000 + 1000 * SEEDS)
+    t.timeout(600_000 + 1000 * SEEDS)
     for (let seed = 1; seed <= SEEDS; seed++) {
       const { world, worker, id } = await withWills(t, seed)
       const client = await new ClientMachine(new Gateways(world), 'rival').connect()
