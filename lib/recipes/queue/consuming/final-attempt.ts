@@ -81,11 +81,13 @@ export class FinalAttempt {
 
   /** Resolves when the attempt has ended, or will not be made for now. */
   async run(): Promise<void> {
-    const { rules, admission, hasCapacity, signal, start } = this.#worker
+    const { rules, admission, turns, hasCapacity, signal, start } = this.#worker
     const claim = this.#claim.reserve()
     admission.finalAttempts += 1
     this.#reserve(true)
     try {
+      const earlier = turns.workByItem.get(this.#itemPath)
+      if (earlier !== undefined) return await this.#awaitEarlier(earlier)
       const crashes = await abortable(fetchCrashes(claim), signal)
       if (deadLetterReason(rules, crashes) !== undefined)
         return await this.#awaitEnd(await start(claim, 'bury'))
@@ -117,6 +119,20 @@ export class FinalAttempt {
       claim.release()
       this.#reserve(false)
     }
+  }
+
+  get #itemPath(): string {
+    return this.#session.scope.toTreePath(this.#claim.path)
+  }
+
+  /**
+   * Waits for the item's attempt that has outlived its session in this thread. Its delivery record
+   * looks like a crash, but it may still succeed (late-results.ts).
+   */
+  async #awaitEarlier(work: RunningItems): Promise<void> {
+    logJob(this.#claim, 'waits for its final attempt of an earlier session')
+    if (this.#isCoordinated) this.#reserve(false)
+    while (work.count > 0 && this.#isWanted) await this.#awaitChange(work, POLL_MS)
   }
 
   /**
@@ -165,7 +181,7 @@ export class FinalAttempt {
 
   /** Resolves with false if the attempt is no longer wanted, or could not start. */
   async #useTurn(turn: Turn, holdMs: number): Promise<boolean> {
-    const { admission, hasCapacity, start } = this.#worker
+    const { admission, hasCapacity } = this.#worker
     const claim = this.#claim
     const mayStart = (): boolean => this.#isWanted && hasCapacity() && !this.#awaitsJobs
     const isReady = (): boolean => mayStart() && (!turn.isExclusive || admission.count === 0)
@@ -177,7 +193,7 @@ export class FinalAttempt {
     if (!mayStart()) return false
     if (turn.isExclusive && admission.count === 0) {
       logJob(claim, 'runs alone')
-      const run = await start(claim, 'alone')
+      const run = await this.#start('alone')
       if (run !== undefined) await this.#keepAlone(run, turn, holdMs)
       await this.#awaitEnd(run)
       return true
@@ -185,10 +201,21 @@ export class FinalAttempt {
     logJob(claim, 'does not run alone, because other jobs take too long')
     await turn.pass()
     if (!mayStart()) return false
-    const starting = start(claim, 'shared')
+    const starting = this.#start('shared')
     if (this.#isCoordinated) this.#reserve(false)
     await this.#awaitEnd(await starting)
     return true
+  }
+
+  async #start(how: Start): Promise<Run | undefined> {
+    const { turns, start } = this.#worker
+    const path = this.#itemPath
+    const run = await start(this.#claim, how)
+    if (run?.work.count === 1) {
+      turns.workByItem.set(path, run.work)
+      run.work.listeners.add(() => turns.workByItem.delete(path))
+    }
+    return run
   }
 
   /** Lets others run once they have waited long enough. Resolves when the turn is over. */

@@ -89,6 +89,30 @@ for (const kind of ['replica', 'client'] as const) {
       t.regex(letter!.error, /^2 sessions have expired while processing this item. In 2 of these/)
     },
   )
+
+  for (const coordinateFinalAttempts of [false, true])
+    for (const hasSeenLoss of [false, true])
+      test.serial(
+        `a ${kind} awaits its final attempt that ${hasSeenLoss ? 'gives up' : 'succeeds'} in the next session${coordinateFinalAttempts ? ', if coordinated' : ''}`,
+        async (t) => {
+          const { world, other, compute, consume, left, runs } = await start(t, kind)
+          const queue = new Queue(other, '/jobs')
+          await other.createPath(`/jobs/begun/${left()[0]}@1`, '')
+          const job = async (item: QueueItem<Coordinator>): Promise<unknown> => {
+            if (runs() > 1) return undefined
+            await compute()
+            await queue.put('later')
+            await world.advance(JOB_MS)
+            t.is(runs(), coordinateFinalAttempts ? 2 : 1)
+            return hasSeenLoss && item.held
+          }
+          void consume(job, { attempts: 3, deaths: 2, concurrency: 2, coordinateFinalAttempts })
+          await world.advance(4 * JOB_MS)
+          const reasons = (await queue.deadLetters()).map(({ error }) => error.slice(0, 23))
+          t.deepEqual(reasons, hasSeenLoss ? ['2 sessions have expired'] : [])
+          t.deepEqual([runs(), namesIn(other, '/jobs/items')], [2, []])
+        },
+      )
 }
 
 test.serial('an expiry without a block does not blame the thread', async (t) => {
