@@ -16,7 +16,7 @@ import { fileIdentityOf, isAt } from '../../../lib/shell/storage/file-identity.j
 import { whileUnowned } from '../../../lib/shell/storage/inspect-lock.js'
 import { SlotLock, isLocked } from '../../../lib/shell/storage/slot-lock.js'
 import { storageErrorOf } from '../../../lib/shell/storage/storage-error.js'
-import { syncInBackground } from '../../../lib/shell/storage/sync-thread.js'
+import { closeAfterSyncs, syncInBackground } from '../../../lib/shell/storage/sync-thread.js'
 import { onUnix } from '../../systems.js'
 import { append, opened, sqliteIn, temporaryDirectory } from './support.js'
 
@@ -245,6 +245,17 @@ test('a background sync reports its error, and blocks only if its thread has end
   await syncInBackground(file).finally(undo[0])
   await syncInBackground(file)
   t.deepEqual(blocking, [file])
+})
+
+test('a file that is closed during its background syncs stays open until they have ended', async (t) => {
+  const file = fs.openSync(join(temporaryDirectory(t), 'file'), 'w')
+  const closed: unknown[] = []
+  intercept(t, 'closeSync', (close, each) => (closed.push(each), close()))
+  const syncs = [syncInBackground(file), syncInBackground(file)]
+  closeAfterSyncs(file)
+  t.deepEqual(closed, [])
+  await Promise.all(syncs)
+  t.deepEqual(closed, [file])
 })
 
 test('a file that cannot be created fails with the error of the system, not with one of SQLite', (t) => {
