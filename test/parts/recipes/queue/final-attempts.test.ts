@@ -34,6 +34,13 @@ function work(
     .catch(() => undefined)
 }
 
+/** Starts a final attempt in `/a` that never ends. */
+async function startEndless(world: Ensemble, zk: Session): Promise<void> {
+  await put(zk, '/a', 'endless', '')
+  work(zk, '/a', never, { deaths: 2 })
+  await world.advance(500)
+}
+
 async function deadIn(zk: Session, ...queues: string[]): Promise<string[]> {
   const letters = await Promise.all(queues.map((queue) => new Queue(zk, queue).deadLetters()))
   return letters.flat().map(({ data }) => String(data))
@@ -316,9 +323,7 @@ test('no later job overtakes a final attempt, so it may wait for that job', asyn
   const { world, sessions } = await scene(t)
   const [one] = sessions
   const { log, job } = timedJob(world)
-  await put(one, '/a', 'endless', '')
-  work(one, '/a', never, { deaths: 2 })
-  await world.advance(200)
+  await startEndless(world, one)
   for (const name of ['first', 'second']) await put(one, '/b', name, '')
   await put(one, '/b', 'later')
   work(one, '/b', job, { deaths: 2, concurrency: 4 })
@@ -356,9 +361,7 @@ test('a final attempt of a busy worker does not starve behind an endless one of 
   const { world, sessions } = await scene(t)
   const [one] = sessions
   const { log, job } = timedJob(world)
-  await put(one, '/a', 'endless', '')
-  work(one, '/a', never, { deaths: 2 })
-  await world.advance(500)
+  await startEndless(world, one)
   await put(one, '/b', 'suspect', '')
   for (let count = 0; count < 20; count += 1) await put(one, '/b', 'later 2000')
   work(one, '/b', job, COORDINATED)
@@ -464,9 +467,7 @@ test('a queue goes on when its waiting final attempt is removed, although the tu
   const { world, sessions } = await scene(t)
   const [one] = sessions
   const { log, job } = timedJob(world)
-  await put(one, '/a', 'endless', '')
-  work(one, '/a', never, { deaths: 2 })
-  await world.advance(500)
+  await startEndless(world, one)
   await put(one, '/b', 'suspect', '')
   work(one, '/b', job, { deaths: 2 })
   await world.advance(1000)
@@ -515,9 +516,7 @@ test('final attempts keep their order when the rate is used up', async (t) => {
 test('the final attempts of a queue wait only once for the same long one of another queue', async (t) => {
   const { world, sessions } = await scene(t)
   const [one] = sessions
-  await put(one, '/a', 'endless', '')
-  work(one, '/a', never, { deaths: 2 })
-  await world.advance(500)
+  await startEndless(world, one)
   for (let count = 0; count < 10; count += 1) await put(one, '/b', 'suspect', '')
   work(one, '/b', () => undefined, { deaths: 2, concurrency: 10 })
   await world.advance(15_000)
