@@ -625,7 +625,8 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
    * @throws The error of `consumer`, if it throws and neither this call nor the item has the option
    *   `attempts`.
    * @throws `signal.reason` if the signal is aborted.
-   * @throws The error that ended the session, when it ends.
+   * @throws The error that ended the session, when it ends. A client may instead get
+   *   `OUTCOME_UNKNOWN` if the removal of a finished item was still unanswered then.
    * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid.
    */
   consume(consumer: Consumer<S>, options?: ConsumeOptions<number | RetryDelay>): Promise<never> {

@@ -581,9 +581,9 @@ export class ConsumeLoop {
       if (log.isEnabled) logJob(item.place.claim, 'has finished attempt %d', item.attempt)
       this.#index.retries.onOwnSuccess()
       const lapse = item.lapse()
-      if (lapse === 'unnoticed') await this.#unlessEnding(late.onSuccess(item.place, complete))
+      if (lapse === 'unnoticed') await this.#unlessStopped(late.onSuccess(item.place, complete))
       // The job may have noticed the lost lock and returned early, so this is no success.
-      if (lapse === 'noticeable') await this.#unlessEnding(late.onFailure(item.place))
+      if (lapse === 'noticeable') await this.#unlessStopped(late.onFailure(item.place))
       return complete
     } catch (error) {
       item.stopKeepingLock()
@@ -592,7 +592,7 @@ export class ConsumeLoop {
       if (item.wasCancelled()) return { error }
       const hasLapsed = item.lapse() !== undefined
       this.#plan.onError(error, item)
-      if (hasLapsed) await this.#unlessEnding(late.onFailure(item.place))
+      if (hasLapsed) await this.#unlessStopped(late.onFailure(item.place))
       // Throwing is a normal way to stop the work on a lost item, and must not end the loop.
       const isLost = resumes && !item.held && item.lost.aborted
       if (item.attemptsMax() === undefined && !isLost) this.#fail(error)
@@ -601,12 +601,14 @@ export class ConsumeLoop {
   }
 
   /**
-   * Waits for the write only until the loop ends. Without a leader the write hangs, and must not
-   * delay the end of `consume`.
+   * Waits for a late write even if the session has ended, because the program may exit when
+   * `consume` rejects. Without a leader the write hangs, so it must not delay a requested stop.
    */
-  #unlessEnding(writing: Promise<void>): Promise<void> {
-    return abortable(writing, this.#ending.signal).catch(
-      ignoring('wait for the late result of a job', this.#ending.signal),
+  #unlessStopped(writing: Promise<void>): Promise<void> {
+    const what = 'wait for the late result of a job'
+    return this.#plan.signals.reduce(
+      (waiting, signal) => abortable(waiting, signal).catch(ignoring(what, signal)),
+      writing,
     )
   }
 }

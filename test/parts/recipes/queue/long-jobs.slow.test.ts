@@ -60,6 +60,19 @@ for (const kind of ['replica', 'client'] as const) {
     )
   }
 
+  for (const concurrency of [1, 2])
+    test.serial(
+      `with concurrency ${concurrency}, a ${kind} stores a late success before \`consume\` rejects`,
+      async (t) => {
+        const { world, other, compute, consume } = await start(t, kind, false)
+        const ending = consume(compute, { concurrency })
+        const left = ending.then(() => other.getChildren('/jobs/items'))
+        await world.advance(3 * JOB_MS)
+        t.like(await ending, { code: 'SESSION_EXPIRED' })
+        t.deepEqual((await left).children, [])
+      },
+    )
+
   test.serial(`a job runs on a ${kind} whose id is in an imported delivery record`, async (t) => {
     const { world, other, session, consume, left, runs } = await start(t, kind)
     await other.createPath(`/jobs/begun/${left()[0]}@${session.id}`, '')
