@@ -188,7 +188,11 @@ export class ConsumeLoop {
     if (this.#plan.showsPresence) showPresence(session, queue, ending.signal)
     const { onEnd } = this.#waiter
     // The index reports the end of the session only while this loop waits for an item.
-    waitFor(session, () => undefined, { signal: ending.signal }).catch(onEnd)
+    waitFor(session, () => undefined, { signal: ending.signal }).catch(async (reason: unknown) => {
+      // A final attempt in the next session would not wait for the jobs of this one.
+      if (resumes && session.state === 'expired') await this.#admission.none()
+      onEnd(reason)
+    })
     if (keepDead) trimDeadLetters(session, queue, keepDead, ending.signal).catch(onEnd)
     if (keepCompleted) trimCompleted(session, queue, keepCompleted, ending.signal).catch(onEnd)
     const stopSchedules = this.#plan.runSchedules(index)

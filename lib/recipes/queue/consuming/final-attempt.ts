@@ -10,7 +10,7 @@
  * A *coordinated* attempt (`coordinateFinalAttempts`) also takes turns with those of other
  * processes. It can wait for minutes, so it holds up the jobs of its queue only for a time too.
  */
-import { SESSION_ENDED, ignore } from '../../../app/api/ignored-errors.js'
+import { SESSION_ENDED, ignore, ignoring } from '../../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { abortable } from '../../common/requests.js'
 import { waitFor } from '../../common/wait-for.js'
@@ -114,6 +114,9 @@ export class FinalAttempt {
     } catch (error) {
       if (this.#session.endReason === undefined) throw error
       ignore(error, 'make a final attempt', SESSION_ENDED, signal)
+      // While the queue is reserved, its consumers do not move on to the next session.
+      if (!this.#isCoordinated)
+        await abortable(admission.none(), signal).catch(ignoring('wait for running jobs', signal))
     } finally {
       admission.finalAttempts -= 1
       claim.release()

@@ -103,6 +103,25 @@ for (const kind of ['replica', 'client'] as const) {
     },
   )
 
+  test.serial(
+    `a final attempt on a ${kind} waits for a job that outlives its session`,
+    async (t) => {
+      const { world, other, compute, consume, left, runs } = await start(t, kind)
+      const suspect = await new Queue(other, '/jobs').put('suspect')
+      await other.createPath(`${suspect!.replace('items', 'begun')}@1`, '')
+      const job = async (): Promise<void> => {
+        if (runs() > 1) return
+        await world.advance(500)
+        await compute()
+        await world.advance(JOB_MS)
+        t.is(runs(), 1)
+      }
+      void consume(job, { attempts: 3, deaths: 2, concurrency: 2 })
+      await world.advance(4 * JOB_MS)
+      t.deepEqual([runs(), left()], [2, []])
+    },
+  )
+
   for (const coordinateFinalAttempts of [false, true])
     for (const hasSeenLoss of [false, true])
       test.serial(
