@@ -4,6 +4,7 @@
  */
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { Users, perPath } from '../../common/per-path.js'
+import type { LockedItem } from '../dequeuing/locked-item.js'
 
 /** A counter of running work, whose decrease can be awaited. */
 export class RunningItems {
@@ -28,6 +29,15 @@ export class RunningItems {
       check()
     })
   }
+}
+
+/** The run of a locked item. */
+export interface Run {
+  readonly place: LockedItem
+  /** Its count is 1 until the result is stored. */
+  readonly work: RunningItems
+  /** True if it has lost its lock, but its success would still count (late-results.ts). */
+  readonly maySucceedLate: () => boolean
 }
 
 /**

@@ -28,8 +28,9 @@ import { JobThrottle } from './job-throttle.js'
 import type { JobRate } from './job-throttle.js'
 import { multiInFolders } from '../znodes/queue-folders.js'
 import { Admission, RunningItems } from './admission.js'
+import type { Run } from './admission.js'
 import { FinalAttempt } from './final-attempt.js'
-import type { Run, Start } from './final-attempt.js'
+import type { Start } from './final-attempt.js'
 import { compareEntries, priorityOf } from '../index/index-entry.js'
 import type { IndexEntry } from '../index/index-entry.js'
 import type { LateResults } from './late-results.js'
@@ -617,10 +618,10 @@ export class ConsumeLoop {
   }
 }
 
-function runOf({ place }: Item, working: Promise<void>): Run {
+function runOf(item: Item, working: Promise<void>): Run {
   const work = new RunningItems()
   const end = (): void => work.end(1)
   work.count = 1
   working.then(end, end)
-  return { place, work }
+  return { place: item.place, work, maySucceedLate: () => item.lapse() === 'unnoticed' }
 }

@@ -14,10 +14,9 @@ import { SESSION_ENDED, ignore, ignoring } from '../../../app/api/ignored-errors
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { abortable } from '../../common/requests.js'
 import { waitFor } from '../../common/wait-for.js'
-import type { LockedItem } from '../dequeuing/locked-item.js'
 import type { Claim } from '../index/claim.js'
 import { logJob } from '../queue-log.js'
-import type { Admission, RunningItems } from './admission.js'
+import type { Admission, Run, RunningItems } from './admission.js'
 import { cede, cededCount, deadLetterReason, excessCrashes, fetchCrashes } from './retries.js'
 import type { RetryRules } from './retries.js'
 import { POLL_MS } from './turns.js'
@@ -34,13 +33,6 @@ const PATIENCE_MS = 10_000
 const GROWTH = 4
 /** After each ceded attempt, an item asks this much later for the turn, so that others go first. */
 const DEFERENCE_MS = 1000
-
-/** The run of a locked item. */
-export interface Run {
-  readonly place: LockedItem
-  /** Its count is 1 until the result is stored. */
-  readonly work: RunningItems
-}
 
 /** What a final attempt needs of its `consume` call. */
 export interface Worker {
@@ -86,8 +78,8 @@ export class FinalAttempt {
     admission.finalAttempts += 1
     this.#reserve(true)
     try {
-      const earlier = turns.workByItem.get(this.#itemPath)
-      if (earlier !== undefined) return await this.#awaitEarlier(earlier)
+      const earlier = turns.runs.get(this.#itemPath)
+      if (earlier?.maySucceedLate() === true) return await this.#awaitEarlier(earlier)
       const crashes = await abortable(fetchCrashes(claim), signal)
       if (deadLetterReason(rules, crashes) !== undefined)
         return await this.#awaitEnd(await start(claim, 'bury'))
@@ -132,10 +124,11 @@ export class FinalAttempt {
    * Waits for the item's attempt that has outlived its session in this thread. Its delivery record
    * looks like a crash, but it may still succeed (late-results.ts).
    */
-  async #awaitEarlier(work: RunningItems): Promise<void> {
+  async #awaitEarlier({ work, maySucceedLate }: Run): Promise<void> {
     logJob(this.#claim, 'waits for its final attempt of an earlier session')
     if (this.#isCoordinated) this.#reserve(false)
-    while (work.count > 0 && this.#isWanted) await this.#awaitChange(work, POLL_MS)
+    while (work.count > 0 && maySucceedLate() && this.#isWanted)
+      await this.#awaitChange(work, POLL_MS)
   }
 
   /**
@@ -215,8 +208,10 @@ export class FinalAttempt {
     const path = this.#itemPath
     const run = await start(this.#claim, how)
     if (run?.work.count === 1) {
-      turns.workByItem.set(path, run.work)
-      run.work.listeners.add(() => turns.workByItem.delete(path))
+      turns.runs.set(path, run)
+      run.work.listeners.add(() => {
+        if (turns.runs.get(path) === run) turns.runs.delete(path)
+      })
     }
     return run
   }

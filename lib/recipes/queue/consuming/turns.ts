@@ -19,7 +19,7 @@ import { contendersAmong } from '../../common/contenders.js'
 import type { Contender } from '../../common/contenders.js'
 import { fetchChildren } from '../../common/reads.js'
 import { FINAL_ATTEMPTS, RUNNING_LABEL, TURN_LABEL } from '../znodes/queue-format.js'
-import type { RunningItems } from './admission.js'
+import type { Run } from './admission.js'
 
 export const POLL_MS = 100
 
@@ -58,7 +58,7 @@ export interface Turn {
 /** The turns of one thread. */
 export class Turns {
   /** The attempts whose jobs still run, also after the end of their session, by the item's path. */
-  readonly workByItem: Map<string, RunningItems> = new Map()
+  readonly runs: Map<string, Run> = new Map()
   /**
    * The applicants in the order in which they get the turn, each with the function that answers it.
    */

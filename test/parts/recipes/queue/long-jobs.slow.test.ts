@@ -147,6 +147,34 @@ for (const kind of ['replica', 'client'] as const) {
       )
 }
 
+test.serial(
+  'a new worker does not wait for a final attempt that was lost in an outage',
+  async (t) => {
+    const { world, machine, client, other } = await simulated(t, { resume: true })
+    const queue = new Queue(other, '/jobs')
+    const suspect = await queue.put('suspect')
+    await other.createPath(`${suspect!.replace('items', 'begun')}@1`, '')
+    const runs: string[] = []
+    const job = (data: Buffer): Promise<void> => (
+      runs.push(String(data)),
+      new Promise(() => undefined)
+    )
+    const options = { attempts: 3, deaths: 2, onError: () => undefined }
+    const work = (): unknown =>
+      new Queue(client, '/jobs').consume(job, options).catch(() => undefined)
+    work()
+    await world.advance(500)
+    machine.isolate()
+    await world.advance(JOB_MS)
+    machine.heal()
+    await queue.put('later')
+    await world.advance(JOB_MS)
+    work()
+    await world.advance(JOB_MS)
+    t.deepEqual([runs, (await queue.deadLetters()).length], [['suspect', 'later'], 1])
+  },
+)
+
 test.serial('an expiry without a block does not blame the thread', async (t) => {
   const { world, machine, client } = await simulated(t, { resume: true })
   const warnings = warningsLike(t, /^a session has expired/)
