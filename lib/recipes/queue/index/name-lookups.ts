@@ -63,11 +63,11 @@ export function releaseLookups(session: Coordinator, queue: string): void {
 }
 
 /**
- * For the `TimeoutError` of a call that needs the names of all jobs. A client waits for its server
- * instead, and the error says that by itself.
+ * For the `TimeoutError` of a call that needs the names of all jobs. A replica loads them without a
+ * leader too. A client waits for its server instead, and the error says that by itself.
  */
-export function awaitsLoad({ hasWholeTree, state }: Coordinator): string | undefined {
-  if (!hasWholeTree || state !== 'connected') return undefined
+export function awaitsLoad({ hasWholeTree }: Coordinator): string | undefined {
+  if (!hasWholeTree) return undefined
   return 'this process to load the queue (a long one needs a longer timeout)'
 }
 

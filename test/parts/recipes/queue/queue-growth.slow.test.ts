@@ -4,7 +4,7 @@ import type { Coordinator } from '../../../../lib/index.js'
 import { Queue } from '../../../../lib/recipes/index.js'
 import { IS_THOROUGH } from '../../../thorough.js'
 import { simulated } from '../../client/simulated.js'
-import { countReads, reasonOf } from '../support.js'
+import { countReads, reasonOf, scene } from '../support.js'
 
 type Work = (queue: Queue<Coordinator>, names: readonly string[]) => Promise<unknown>
 
@@ -99,6 +99,21 @@ test('a call that times out while this process loads a long queue says so', asyn
   for (const error of await Promise.all(calls.map(reasonOf)))
     t.regex(String(error), /^TimeoutError: a call to \/jobs .* for this process to load the queue/)
   t.like(await queue.counts({ timeout: 60_000 }), { waiting: 3000 })
+})
+
+test('a timeout names the load of the queue even if the leader is lost meanwhile', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [session] = sessions
+  const queue = new Queue(session, '/jobs')
+  await Promise.all(Array.from({ length: 3000 }, () => queue.put('')))
+  const { clock } = session
+  clock.afterTurn = (run) => void clock.setTimer(5000, run)
+  const loading = reasonOf(queue.counts({ timeout: 4000 }))
+  await world.advance(100)
+  await Promise.all([world.kill(2), world.kill(3)])
+  const late = reasonOf(queue.counts({ timeout: 4000 }))
+  t.regex(String(await loading), /to load the queue .*, and the session is suspended$/)
+  t.regex(String(await late), /it waited for the ensemble, and the session is suspended$/)
 })
 
 test('a client with a slow server does not blame the length of its queue', async (t) => {
