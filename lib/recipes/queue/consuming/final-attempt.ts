@@ -122,11 +122,11 @@ export class FinalAttempt {
 
   /**
    * Waits for the item's attempt that has outlived its session in this thread. Its delivery record
-   * looks like a crash, but it may still succeed (late-results.ts).
+   * looks like a crash, but it may still succeed (late-results.ts). Other jobs go on meanwhile.
    */
   async #awaitEarlier({ work, maySucceedLate }: Run): Promise<void> {
     logJob(this.#claim, 'waits for its final attempt of an earlier session')
-    if (this.#isCoordinated) this.#reserve(false)
+    this.#reserve(false)
     while (work.count > 0 && maySucceedLate() && this.#isWanted)
       await this.#awaitChange(work, POLL_MS)
   }

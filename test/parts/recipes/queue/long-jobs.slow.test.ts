@@ -122,6 +122,24 @@ for (const kind of ['replica', 'client'] as const) {
     },
   )
 
+  test.serial(
+    `a new worker on a ${kind} goes on beside a final attempt that has blocked`,
+    async (t) => {
+      const { world, other, compute, consume, left, runs } = await start(t, kind)
+      const queue = new Queue(other, '/jobs')
+      await other.createPath(`/jobs/begun/${left()[0]}@1`, '')
+      const options = { attempts: 3, deaths: 2 }
+      void consume(() => compute().then(() => world.advance(3 * JOB_MS)), options)
+      await world.advance(2 * JOB_MS)
+      await queue.put('later')
+      void consume(() => Promise.resolve(), options)
+      await world.advance(JOB_MS)
+      t.is(runs(), 2)
+      await world.advance(2 * JOB_MS)
+      t.deepEqual([runs(), await queue.deadLetters(), namesIn(other, '/jobs/items')], [2, [], []])
+    },
+  )
+
   for (const coordinateFinalAttempts of [false, true])
     for (const hasSeenLoss of [false, true])
       test.serial(
