@@ -288,7 +288,10 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
         (await changeInOrder(target, idMarker, () => changeById(target, idMarker, change))) === true
       )
     }
-    return this.#write(options, write, () => awaitsLookup(this.#session, this.path))
+    // Without a leader, the write waits for one, whichever lookups are loading.
+    const awaited: Awaiting = () =>
+      this.#session.state === 'connected' ? awaitsLookup(this.#session, this.path) : undefined
+    return this.#write(options, write, awaited)
   }
 
   /**

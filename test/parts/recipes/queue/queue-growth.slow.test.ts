@@ -105,15 +105,19 @@ test('a timeout names the load of the queue even if the leader is lost meanwhile
   const { world, sessions } = await scene(t)
   const [session] = sessions
   const queue = new Queue(session, '/jobs')
-  await Promise.all(Array.from({ length: 3000 }, () => queue.put('')))
+  await Promise.all(Array.from({ length: 3000 }, (_, at) => queue.put('', { id: `${at}` })))
   const { clock } = session
   clock.afterTurn = (run) => void clock.setTimer(5000, run)
-  const loading = reasonOf(queue.counts({ timeout: 4000 }))
+  const options = { timeout: 4000 }
+  const loading = reasonOf(queue.counts(options))
+  const lookup = reasonOf(queue.get('1', { timeout: 4500 }))
   await world.advance(100)
   await Promise.all([world.kill(2), world.kill(3)])
-  const late = reasonOf(queue.counts({ timeout: 4000 }))
-  t.regex(String(await loading), /to load the queue .*, and the session is suspended$/)
-  t.regex(String(await late), /it waited for the ensemble, and the session is suspended$/)
+  const late = [queue.counts(options), queue.cancel('2', options)].map(reasonOf)
+  for (const error of await Promise.all([loading, lookup]))
+    t.regex(String(error), /to load the queue .*, and the session is suspended$/)
+  for (const error of await Promise.all(late))
+    t.regex(String(error), /it waited for the ensemble, and the session is suspended$/)
 })
 
 test('a client with a slow server does not blame the length of its queue', async (t) => {
