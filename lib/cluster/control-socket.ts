@@ -12,7 +12,12 @@ import { codeOf } from '../core/base/kind.js'
 import { makeDirectory } from '../shell/directory/data-directory.js'
 import { SharedDirectory } from '../shell/directory/shared-directory.js'
 import { HOST_FAULTS, ignoring } from '../app/api/ignored-errors.js'
-import { connectErrorOf, connectTo, newEndpoint } from '../shell/platform/sockets.js'
+import {
+  connectErrorOf,
+  connectTo,
+  newEndpoint,
+  showsNoListener,
+} from '../shell/platform/sockets.js'
 import { groupOf } from '../shell/storage/file-access.js'
 import {
   clearSocketPath,
@@ -92,7 +97,7 @@ export async function connectToPrimaries(dir: string): Promise<Socket[]> {
   const sockets = names.sort().map((name) => connectTo(join(directory.shortName, name)))
   const codes = await Promise.all(sockets.map(connectErrorOf))
   directory.close()
-  const code = codes.find((each) => ![undefined, 'ECONNREFUSED', 'ENOENT'].includes(each))
+  const code = codes.find((each) => each !== undefined && !showsNoListener(each))
   if (code === undefined) return sockets.filter((_, index) => codes[index] === undefined)
   for (const socket of sockets) socket.destroy()
   throw Object.assign(new Error(`${code}: cannot connect to a socket in ${dir}`), { code })

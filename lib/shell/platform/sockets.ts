@@ -118,6 +118,8 @@ export function showsListener(refusal: string | undefined): boolean {
  * proves nothing. macOS reports ENOTSOCK for another kind of file, and Linux ECONNREFUSED.
  */
 export function showsNoListener(refusal: string | undefined): boolean {
+  // The listener has closed while the connection was in its backlog.
+  if (refusal === 'ECONNRESET') return HAS_UNIX_SOCKETS
   return refusal === 'ENOENT' || refusal === 'ECONNREFUSED' || refusal === 'ENOTSOCK'
 }
 

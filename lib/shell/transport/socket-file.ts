@@ -20,7 +20,7 @@ import { dirname, join } from 'node:path'
 import { codeOf, reasonOf } from '../../core/base/kind.js'
 import { UNWRITABLE, ignore } from '../logging/ignored-errors.js'
 import { retryWhileBusy, linkSync, renameSync, rmSync } from '../platform/files.js'
-import { isSocketFile, probeSocket, showsListener } from '../platform/sockets.js'
+import { isSocketFile, probeSocket, showsListener, showsNoListener } from '../platform/sockets.js'
 import { HAS_FILE_MODES } from '../platform/system.js'
 import { leftByRootAdvice, withNewSocket } from '../platform/file-owner.js'
 import { checkSocketPath } from './address.js'
@@ -87,7 +87,7 @@ export async function clearSocketPath(path: string): Promise<void> {
     throw new TransportError('NOT_A_SOCKET', `${path} exists and is not a socket`)
   const code = await probeSocket(path)
   if (code === 'ENOENT') return
-  if (code === 'ECONNREFUSED') return removeStale(path, found)
+  if (showsNoListener(code)) return removeStale(path, found)
   if (showsListener(code)) throw taken(path)
   const advice = code === 'EACCES' ? leftByRootAdvice(path) : ''
   throw new TransportError(
