@@ -124,8 +124,8 @@ export function showsNoListener(refusal: string | undefined): boolean {
 }
 
 /**
- * Connects, and disconnects at once. Resolves like `connectErrorOf`; ECONNREFUSED means that no
- * process listens.
+ * Connects, and disconnects at once. Resolves like `connectErrorOf`. `showsListener` and
+ * `showsNoListener` interpret the result.
  */
 export async function probeSocket(path: string): Promise<string | undefined> {
   let socket: Socket
