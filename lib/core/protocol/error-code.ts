@@ -148,6 +148,12 @@ export const ERRNO = {
    * with the version that wrote it, or join another directory.
    */
   OLDER_FORMAT: -916,
+  /**
+   * Another process of this service runs a release of Vivarium that cannot work together with this
+   * one. Nothing was changed. Make a backup, stop all processes of the older release, and then
+   * start the new ones.
+   */
+  INCOMPATIBLE_RELEASE: -919,
   /** The replica was removed from the voters, and has stopped. */
   MEMBER_REMOVED: -918,
   /**

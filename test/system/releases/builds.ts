@@ -31,6 +31,7 @@ const RELEASED: Readonly<Record<string, string>> = {
   '0.6.0': '747f5b728df6c1297e3e2ab7634555f574f679d9',
   '0.7.0': 'a0c6383d9b338ca292e6de4e040e45729af1657b',
   '0.8.0': '89ce5db1c2cc27e44555fc68d8715ab7d8a952ca',
+  '0.9.0': '8ce688ecf45a85e447dc19c939b998039de081c2',
 }
 
 /**
