@@ -61,12 +61,6 @@ export interface Opened<T> {
   readonly watch: <R>(result: R | Promise<R>) => R | Promise<R>
 }
 
-/**
- * The service of `open` extends its timeout during a burst of calls. A service from an earlier
- * release of the package lacks that method.
- */
-type Extending = { readonly extension?: () => number }
-
 const TIMEOUT_MS = 10_000
 const TIMER_MS_MAX = 2 ** 31 - 1
 
@@ -97,8 +91,7 @@ export class Backend<T> {
       const { session, path, service } = targetOf(settled, pathOrName)
       const timeout = timeoutMs ?? service?.timeoutMs ?? TIMEOUT_MS
       const evicts = evict === 'inServices' ? service !== undefined : evict
-      const extension =
-        timeoutMs === undefined ? (service as Extending | undefined)?.extension : undefined
+      const extension = timeoutMs === undefined ? service?.extension : undefined
       const limits: CallLimits = { timeout, [EXTENSION]: extension }
       const options = { maxKeys, evict: evicts, ...limits }
       const store = new Store<T>(session, path, options)

@@ -3,7 +3,6 @@
  *
  * A key that a store accepts is stored as it is, and begins with the quotation mark of its
  * namespace. A longer one becomes `#` and its hash, and the whole key is stored beside the value.
- * So releases up to 0.4.0 see such a key in no namespace.
  */
 import { createHash } from 'node:crypto'
 import { KEY_UNITS_MAX } from '../core/base/limits.js'

@@ -1,13 +1,10 @@
 /**
  * The messages between socket.io servers, and their JSON text. They may contain bytes at any depth.
- * Workers of two releases exchange this text during a deployment.
  */
 import { types } from 'node:util'
 import type { Foreign } from './peer.js'
 
-/**
- * The numbers are those of socket.io's cluster adapters. Servers of 0.2.0 ignore the other types.
- */
+/** The numbers are those of socket.io's cluster adapters. */
 export const TYPE = {
   broadcast: 3,
   join: 4,

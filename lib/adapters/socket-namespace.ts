@@ -128,7 +128,7 @@ export class SharedNamespace implements Receiver {
         return this.#namespace._onServerSideEmit(packet)
       }
       default:
-      // A later release may have more types.
+      // `SocketServers` handles answers and parts.
     }
   }
 

@@ -27,12 +27,13 @@ const CODES_MAX = 50
 const LISTED_WORDS_MAX = 20
 
 /**
- * Matches a word as release 0.4.0 did. The first capture group matches a status code, which that
- * release kept in its patterns.
+ * Matches a status code with the text that marks it as one, as in `HTTP 503` or `404 Not Found`, in
+ * the capture group. Any other word is matched whole, so that no status is found inside it.
  */
-const OLD_WORD =
+const STATUS_OR_WORD =
   /((?:^|(?:HTTP|[Ss]tatus|[Cc]ode|answer(?:s|ed)|return(?:s|ed)|with|got):? |: )[3-5]\d\d\b|[3-5]\d\d(?= [A-Z]))|[\w@-]+(?:\.[\w@-]+)*/g
-const OLD_LENGTH_MAX = 400
+/** The start of an error names its cause, so only this much is searched for a status. */
+const SEARCHED_LENGTH = 400
 
 /**
  * A text, split at its variable words. `fixed` has the parts before, between and after the `words`;
@@ -69,14 +70,10 @@ export function patternOf(error: string): string {
   })
 }
 
-/**
- * Returns the pattern as release 0.4.0 computed it, because scripts may still pass such patterns.
- * It hides some status codes, and omits the end of a long error.
- */
-export function oldPatternOf(error: string): string {
-  const starred = (word: string, status?: string): string =>
-    status ?? (/[\d@]/.test(word) ? '*' : word)
-  return error.slice(0, OLD_LENGTH_MAX).replace(OLD_WORD, starred)
+/** Returns the numbers that the text around them marks as status codes, unlike `order 404`. */
+export function statusesOf(error: string): string[] {
+  const matches = [...error.slice(0, SEARCHED_LENGTH).matchAll(STATUS_OR_WORD)]
+  return matches.flatMap(([, status]) => status?.slice(-3) ?? [])
 }
 
 /**
@@ -109,8 +106,8 @@ class WordPositions {
   }
 
   /**
-   * Returns the text with `*` at the positions that have too many different words. A status code
-   * that 0.4.0 kept is always kept.
+   * Returns the text with `*` at the positions that have too many different words. A status that
+   * `statusesOf` finds is always kept.
    */
   merged(text: string): string {
     const parts = partsOf(text)
@@ -120,7 +117,7 @@ class WordPositions {
       if ((positions?.[at]?.[isStatus ? 1 : 0].size ?? 0) <= this.#wordsMax) return true
       if (!isStatus) return false
       const before = (at > 0 ? '*' : '') + parts.fixed[at]!.slice(-BEFORE_CODE_LENGTH)
-      return oldPatternOf(before + word + parts.fixed[at + 1]!.slice(0, 2)).includes(word)
+      return statusesOf(before + word + parts.fixed[at + 1]!.slice(0, 2)).includes(word)
     })
   }
 }

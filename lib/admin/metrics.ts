@@ -54,8 +54,8 @@ const LEADER_METRICS: ReadonlySet<string> = new Set([
 ])
 
 /**
- * What a process publishes to the other processes of its directory. They may run another release,
- * so any field may be missing.
+ * What a process publishes to the other processes of its directory. A process without `admin`
+ * publishes nothing.
  */
 interface Note extends Partial<Pick<Figures, 'metrics' | 'histograms' | 'jobs'>> {
   readonly endpoints?: readonly string[]

@@ -10,6 +10,7 @@ import {
   checkOptions,
   describe,
 } from '../app/api/arguments.js'
+import { without } from '../core/base/option-set.js'
 import type { OptionSet } from '../core/base/option-set.js'
 import { warnOnce } from '../app/api/warning.js'
 import { JOIN_OPTIONS, checkElectionTimeout } from '../app/join/join-options.js'
@@ -114,11 +115,6 @@ export interface OpenOptions
    * @default false
    */
   readonly clone?: boolean | undefined
-  /**
-   * Has no effect, because `open` always continues with a new session after an expiry. `false`
-   * causes `BAD_ARGUMENTS`.
-   */
-  readonly resume?: true | undefined
 }
 
 type Auth = OpenOptions['auth']
@@ -137,7 +133,6 @@ const SERVICE_OPTIONS: readonly string[] = [
   'timeout',
   'onError',
   'clone',
-  'resume',
 ] satisfies (keyof OpenOptions)[]
 /**
  * These options make the process a replica. A client ignores the other options of replicas, so that
@@ -154,7 +149,7 @@ const REPLICA_OPTIONS = [
   'port',
 ] as const
 const OPEN_OPTIONS: OptionSet<OpenOptions> = {
-  ...JOIN_OPTIONS,
+  ...without(JOIN_OPTIONS, 'resume'),
   timeout: true,
   onError: true,
   clone: true,
@@ -171,8 +166,6 @@ export function checkOpenOptions(options: OpenOptions): void {
   checkTimeout(options.timeout)
   checkBoolean('clone', options.clone)
   if (options.onError !== undefined) checkFunction("option 'onError'", options.onError)
-  if (options.resume !== undefined && options.resume !== true)
-    throw badArguments(`option 'resume' of open must be true, not ${describe(options.resume)}`)
 }
 
 export function deploymentOf(options: OpenOptions, variables: Variables): Deployment {

@@ -96,18 +96,11 @@ async function ask(path, parameters, { headers = {}, ...request } = {}) {
   )
   const query = new URLSearchParams(given.map(([name, value]) => [name, String(value)])).toString()
   const url = `${BASE}${path}${query === '' ? '' : '?'}${query}`
-  /** @param {Record<string, string>} authHeaders */
-  const send = (authHeaders) =>
-    fetch(url, { ...request, headers: { ...headers, ...authHeaders } }).catch(() => {
-      throw noAnswer('UNREACHABLE', 'This server does not answer.', request)
-    })
-  const token = tokenToSend()
   // `Authorization` is left to the browser, which puts the password of a proxy there.
-  let response = await send({ 'x-vivarium-token': token })
-  // A server of 0.4.0 accepts the token only in `Authorization`, and a proxy or a middleware may
-  // expect it there too.
-  if (response.status === 401 && token !== '' && !wantsPassword(response))
-    response = await send({ authorization: `Bearer ${token}` })
+  const withToken = { ...headers, 'x-vivarium-token': tokenToSend() }
+  const response = await fetch(url, { ...request, headers: withToken }).catch(() => {
+    throw noAnswer('UNREACHABLE', 'This server does not answer.', request)
+  })
   if (response.ok) return response
   throw await refusalOf(response, request)
 }

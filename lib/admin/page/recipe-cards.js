@@ -193,7 +193,7 @@ export function payload({ data, bytes }, label) {
  */
 export function lastRunOf({ lastRun, ended, running, failures }, time) {
   const now = running && element('p', {}, badge('', 'running'), ' for ', since(running.startedAt))
-  // A process of 0.3.0 records only the time.
+  // A record may have only the time.
   if (ended === undefined)
     return now ?? (lastRun === undefined ? 'none with these times' : time(lastRun))
   const { startedAt, duration: ms, error, byHand } = ended

@@ -202,8 +202,7 @@ export interface ZxidCheckOp extends CheckOp {
  * Succeeds only for the znode that was created at `czxid`. If the znode was deleted and created
  * again, it fails with `NO_NODE`.
  *
- * Like `checkUnchanged`, it is a plain `op.check` at Apache ZooKeeper, and at a gateway or leader
- * of 0.2.0 or earlier.
+ * Like `checkUnchanged`, it is a plain `op.check` at Apache ZooKeeper.
  */
 export function checkSameZnode(path: string, czxid: number): ZxidCheckOp {
   return { kind: 'check', path, version: -1, zxid: czxid }

@@ -57,6 +57,8 @@ export interface Service {
   readonly session: Coordinator
   /** The default for the timeout of a call. */
   readonly timeoutMs: number
+  /** Returns the ms by which a call may outlast the default timeout, as during a burst. */
+  readonly extension: () => number
   /** The value of `VIVARIUM_TOKEN`. */
   readonly token: string | undefined
   /** @throws A `TimeoutError` if the ensemble has been unreachable for `timeoutMs` or longer. */

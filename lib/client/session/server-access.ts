@@ -28,7 +28,6 @@ import { BulkStatReader } from './stat-reader.js'
 
 export class ServerAccess implements TreeAccess {
   readonly stateBytes: undefined = undefined
-  readonly acceptsParts = false
   readonly #session: Coordinator
 
   constructor(session: Coordinator) {
@@ -121,10 +120,6 @@ export class ServerAccess implements TreeAccess {
   }
 
   /** ZooKeeper's protocol has no such request. */
-  sendParts(): Promise<never[]> {
-    return Promise.resolve([])
-  }
-
   isAnswerLost(error: unknown): boolean {
     return codeOf(error) === 'OUTCOME_UNKNOWN'
   }

@@ -4,8 +4,8 @@
  * a "choice": one of several candidates of which only the first few that succeed are applied. A
  * choice creates one ephemeral, into which the leader may write a fencing token.
  *
- * Apache ZooKeeper, gateways and leaders up to 0.3.0 lack that request. They get the writes merged
- * into ordinary multis, and each choice as a request of its own.
+ * ZooKeeper's protocol lacks that request. So a client merges the writes into ordinary multis, and
+ * sends each choice as a request of its own.
  */
 import { MULTI_OPERATIONS_MAX } from '../../core/base/limits.js'
 import type { OperationResult, Parts } from '../../core/protocol/request.js'
@@ -50,7 +50,7 @@ export async function sendBatch(
   wanted: number = 0,
   writesTokens: boolean = false,
 ): Promise<void> {
-  if (!session.access.acceptsParts || writes.length + choices.length === 1) {
+  if (session.access.sendParts === undefined || writes.length + choices.length === 1) {
     const requests = splitIntoRequests(
       session,
       writes.filter((part) => part.mustKeepOrder !== true),
@@ -81,7 +81,7 @@ async function sendParts(
   const parts = { sizes, firstChoice: writes.length, wanted, writesTokens }
   let results: Results = []
   try {
-    results = await session.access.sendParts(opsOf(all), parts)
+    results = await session.access.sendParts!(opsOf(all), parts)
   } catch (error) {
     // The session has ended, or a path is too long. Each part gets its error when it is retried
     // alone.

@@ -17,7 +17,7 @@ const STATE_LIMIT_BYTES_MIN = 2 ** 20
 const HEAP_SHARE = 0.9
 const HEAP_SHARE_MIN = 0.6
 /**
- * At this share the heap is about 98 % full. A lower share would refuse stores that 0.2.0 opens.
+ * At this share the heap is about 98 % full. Stored keys may fill it that far, and must still load.
  */
 const HEAP_SHARE_MAX = 1.25
 /** Below this share, a measurement of the heap would decide nothing. */

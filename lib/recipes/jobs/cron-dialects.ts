@@ -20,8 +20,8 @@ const ZONE_NAME = /(?<![a-z])(GMT|UTC?|[ECMP][SD]T|Z)(?![a-z])/i
 
 /**
  * Writes the forms that croner refuses, and that have only one meaning, in croner's syntax. An
- * expression that croner accepts stays exactly as it is, because processes of older releases
- * compare it with their own.
+ * expression that croner accepts stays exactly as it is, because it is compared with the one in a
+ * schedule's stored record.
  *
  * @throws Error with the reason if a form has several meanings, or has no equivalent in croner's
  *   syntax.

@@ -39,7 +39,7 @@ const parse = memoize(64, (expression) => {
 })
 
 export class Cron {
-  /** The expression in a form that every release can read. */
+  /** The expression in croner's syntax, in which it is stored. */
   readonly expression: string
   readonly timeZone: string
   /**
@@ -49,9 +49,9 @@ export class Cron {
   readonly warnings: readonly string[]
   /** The only time of an expression that is a date. */
   readonly date: number | undefined
-  /** The time for which 0.8.0 takes that date. It misreads some forms. */
+  /** The time for which croner alone takes that date. It misreads some forms. */
   readonly formerDate: number | undefined
-  /** True for a date that releases up to 0.8.0 can read only as `expression`. */
+  /** True for a date that croner refuses. `expression` is then that date in ISO 8601. */
   readonly isRewrittenDate: boolean
   readonly #zone: TimeZone
   readonly #isEveryHour: boolean

@@ -3,8 +3,7 @@
  * (those whose run was started or skipped), and the latest runs.
  *
  * The record is written by compare-and-set, mostly by the schedule's owner: the process that is
- * elected to run the job. When a process of 0.3.0 becomes the owner, it rewrites the record without
- * the runs, so no outdated result stays.
+ * elected to run the job.
  */
 import { codeOf } from '../../core/base/kind.js'
 import { ignore } from '../../app/api/ignored-errors.js'
@@ -17,12 +16,6 @@ import { Cron } from './cron.js'
 import { SettledTimes } from './settled-times.js'
 
 const log = new Log('schedule')
-
-/**
- * The data of a process's znode in the election below `turns`. It shows support for `requestRun`,
- * which 0.3.0 lacks.
- */
-export const ACCEPTS_REQUESTS = 'takes-requests'
 
 const TEXT_UNITS_MAX = 1000
 /**
@@ -75,7 +68,7 @@ export interface ScheduleRecord {
   readonly failures?: number | undefined
   /**
    * Counts the runs without a success, for the metrics. The other fields forget such a run at the
-   * next one, which may come before a scrape. A write by 0.6.0 or older resets the counts.
+   * next one, which may come before a scrape.
    */
   readonly lost?: Partial<Record<LossReason, number | undefined>> | undefined
 }

@@ -359,7 +359,7 @@ const YIELD_MS = 2000
  * permit before its write arrives.
  *
  * The starving process creates an ephemeral, which the others read together with the limiter's
- * znodes. They then leave the free permits alone for a while. Older versions ignore that ephemeral.
+ * znodes. They then leave the free permits alone for a while.
  */
 class PermitPriority {
   readonly #rate: LimiterConfig

@@ -4,7 +4,6 @@
  *
  * - The main znode, at the limiter's path, is a fixed-window counter:
  *   `{"end":1700000000000,"taken":3}` has the end of the interval and the permits taken in it.
- *   Older versions know only this znode, and accept no other format.
  * - The permit log, below `/zookeeper/permits`, is the sliding window: it lists the batches of
  *   permits that still count. A batch is what one process has reserved with one write. Its "hold"
  *   is how long that process may hand the permits out. A batch counts against the limit until
@@ -306,9 +305,9 @@ function batchesOf(
 }
 
 /**
- * Returns the permits that are counted only in the main znode, as a batch. Older versions and
- * sessions that may not write the log take such permits. They count until their fixed interval
- * ends. The window adds one interval to each hold, so `holdMs` subtracts one here.
+ * Returns the permits that are counted only in the main znode, as a batch. Sessions that may not
+ * write the log take such permits. They count until their fixed interval ends. The window adds one
+ * interval to each hold, so `holdMs` subtracts one here.
  */
 function unloggedBatches(
   { intervalMs }: LimiterConfig,

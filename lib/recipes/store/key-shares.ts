@@ -1,13 +1,11 @@
 /**
  * Computes the *assured size* of a key set (the keys of one store or rate limiter): the capacity
- * that the set has even if the application or an earlier set uses much memory. Programs written for
- * 0.3.0 rely on this capacity.
+ * that the set has even if the application or an earlier set uses much memory.
  *
  * The sets divide a fixed *pool* of the heap, and another of the replicated state. A set is assured
  * of two thirds of what the others have left of the pool. The bytes that a set has beyond its
- * assured size are not charged to the pool. A key is charged with its size in 0.3.0, so a set is
- * assured of as many keys as in that release. With more keys, the heap would overflow beside a
- * large application.
+ * assured size are not charged to the pool. A key is charged with a margin in addition to its size.
+ * Without the margin, the heap would overflow beside a large application.
  */
 
 const OWN_SHARE = 2 / 3
@@ -76,10 +74,10 @@ export class KeyShare {
   /**
    * Updates the pool. Call this whenever the set's size has changed.
    *
-   * @param savedBytes How many more bytes the set would take in 0.3.0.
+   * @param marginBytes The sum of the margins of the set's keys.
    */
-  count(bytes: number, poolBytes: number, evicts: boolean, savedBytes: number = 0): void {
-    this.#weight = bytes === 0 ? 1 : 1 + savedBytes / bytes
+  count(bytes: number, poolBytes: number, evicts: boolean, marginBytes: number = 0): void {
+    this.#weight = bytes === 0 ? 1 : 1 + marginBytes / bytes
     const assuredBytes = Math.max(this.#shareOf(poolBytes, evicts), this.#takenBytes)
     const takenBytes = Math.floor(Math.min(this.#weight * bytes, assuredBytes))
     const nonEvictingBytes = evicts ? 0 : takenBytes

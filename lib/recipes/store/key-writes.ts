@@ -442,9 +442,8 @@ export class KeyWrites {
 
   /**
    * Returns the commands to write. In a full set, the commands that evict get the number of keys
-   * that fit as their `keyLimit`. So all processes evict the same keys, also processes of an
-   * earlier release. A `take` has no such field, so its batch first adds a dummy key with that
-   * limit, and deletes the key again.
+   * that fit as their `keyLimit`. So all processes evict the same keys. A `take` has no such field,
+   * so its batch first adds a dummy key with that limit, and deletes the key again.
    */
   #commandsOf(calls: readonly Write[]): Command[] {
     const commands = calls.map(({ command }) => command)

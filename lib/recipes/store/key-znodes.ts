@@ -16,9 +16,7 @@
  * When Apache ZooKeeper's sequence numbers run out, writers create *unnumbered* batches:
  * `<kind>-batch-<id>`, with a unique id of more than 20 digits instead of a sequence number. From
  * the first such batch on, the position of every batch is `ZXID_POSITIONS` plus its czxid.
- * Unnumbered batches, and checkpoints at such positions, have format 2. Earlier releases mistake
- * the id for a position, and so read the batch and refuse its format. They would silently skip a
- * name of another shape.
+ * Unnumbered batches, and checkpoints at such positions, have format 2.
  */
 import { InvariantError } from '../../core/base/assert.js'
 import { codeOf } from '../../core/base/kind.js'
@@ -54,8 +52,8 @@ export type StoredId = number | string
 export interface CommandBatch {
   readonly session: StoredId
   /**
-   * The batch's unique id, which keeps the versions of keys unique if positions restart. Batches of
-   * 0.2.0 have a number.
+   * The batch's unique id, which keeps the versions of keys unique if positions restart. A stored
+   * batch may have a number instead.
    */
   readonly seen: number | string
   /** An acknowledgement: the writer has received the results of its batches up to this position. */

@@ -12,8 +12,7 @@
  *
  * When Apache ZooKeeper's sequence numbers run out, a kept write is *unnumbered*: one multi creates
  * `kept-by-<unique id>` and sets the data to `KEPT_MARKER`. The czxids then give the order, and the
- * version shows whether a write is missing. The marker is not a valid line, so a subscriber of an
- * earlier release reports missed messages.
+ * version shows whether a write is missing. The marker is not a valid line.
  */
 import { joinPath } from '../../core/protocol/path.js'
 import { argumentError } from '../../app/api/arguments.js'

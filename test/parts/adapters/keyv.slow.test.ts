@@ -222,7 +222,7 @@ test.serial("Keyv 6 also clears keys with '::' if its store's namespace is empty
   t.false(await keyv.has('user::1'))
 })
 
-test.serial('the stored keys and values are those of 0.2.0', async (t) => {
+test.serial('the keys and values keep their stored format', async (t) => {
   const [a] = await start(t)
   const namespace = 'n'
   for (const options of [{}, { namespace }, { namespace, useKeyPrefix: false }])

@@ -45,11 +45,11 @@ async function start(t: ExecutionContext) {
 }
 
 function messageOf(servers: SocketServers, type: Message['type'], text = ''): Message {
-  return { uid: servers.newId().replace(/\d+$/, '0'), nsp: '/', type, data: { text } }
+  return { uid: servers.newId().slice(0, 16), nsp: '/', type, data: { text } }
 }
 
-test('a message is split above 512 KiB, and reported only if a server of 0.2.0 needs it', async (t) => {
-  const { zk, serverOf, add, news } = await start(t)
+test('a message is split above 512 KiB', async (t) => {
+  const { serverOf, add, news } = await start(t)
   const [sender, receiver] = [serverOf(), serverOf()]
   add(receiver, 'b')
   await news()
@@ -59,14 +59,9 @@ test('a message is split above 512 KiB, and reported only if a server of 0.2.0 n
     news()
   )
   const large = 'é'.repeat(Math.floor(room / 2) + 1)
-  const bytes = Buffer.byteLength(toText(messageOf(sender, TYPE.join, large)))
-  const refusal = `a message of ${bytes} bytes is too large for the servers that run Vivarium 0.2.0`
   t.deepEqual(await send('x'.repeat(room)), [TYPE.join, 'b hears'])
   t.deepEqual(await send(large), ['part', 'b hears'])
-  t.deepEqual(await send(large, 'old'), ['part', refusal])
-  await zk.create('/io/servers/old', '"/"', { ephemeral: true })
   t.deepEqual(await send(large, receiver.newId()), ['part', 'b hears'])
-  t.deepEqual((await send(large)).map(String).toSorted(), [refusal, 'b hears', 'part'])
 })
 
 test('a server that is alone sends a broadcast, but no other request', async (t) => {

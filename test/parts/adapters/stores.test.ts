@@ -277,7 +277,7 @@ test('Keyv writes many keys and deletes one, and a rate limiter forgets all keys
   t.is((await limits.increment('key')).totalHits, 1)
 })
 
-test('Keyv takes keys of any length, and finds the keys that 0.4.0 has stored', async (t) => {
+test('Keyv takes keys of any length, and finds stored keys that have no hash', async (t) => {
   const [a, b] = await start(t)
   const storeOf = (zk: Session, namespace: string): KeyvStore =>
     Object.assign(new KeyvStore(zk, '/k'), { namespace })

@@ -59,21 +59,12 @@ test('the list before a deletion has one line for many ids, and another for a ra
   )
 })
 
-test('a text that release 0.4.0 printed chooses what it chose there', (t) => {
-  const errors = ['API error 503', 'API error 404', 'HTTP 503', 'HTTP 0', `${START}late`]
-  const groups = groupsOf(errors)
-  const chosen = (text: string): string[] => errors.filter((error) => groups.matches(error, text))
-  t.deepEqual(chosen('API error *'), errors.slice(0, 2))
-  t.deepEqual(chosen('HTTP *'), ['HTTP 0'])
-  t.deepEqual(chosen(excerpt(START.replaceAll('12:36', '*:*'), 200)), [errors[4]])
-})
-
 test('an error is chosen by the cell that a list shows, and by escapes far from its beginning', (t) => {
   const error = `${START}late`
   for (const text of [excerpt(error, 60), '36\\nlate']) t.true(groupsOf([]).matches(error, text))
 })
 
-test('many codes in one place hide no status, and no status that 0.4.0 has kept', (t) => {
+test('many codes in one place hide no status, and many statuses stay apart', (t) => {
   const codes = many((id) => `API error ${9000 + id}`)
   t.deepEqual(
     groupsOf([...codes, 'API error 503'])

@@ -91,30 +91,6 @@ behindNginx(
 )
 
 behindNginx(
-  'the page still works with a server that knows only the header Authorization',
-  async (t) => {
-    const zk = await (await world(t, { size: 1 })).join(1)
-    const handler = admin(zk, { token: 'secret' })
-    const server = createServer((request, response) => {
-      delete request.headers['x-vivarium-token']
-      handler(request, response)
-    }).listen(0, '127.0.0.1')
-    await once(server, 'listening')
-    t.teardown(() => {
-      handler.close()
-      server.close()
-      server.closeAllConnections()
-    })
-    const page = await openPage(
-      t,
-      new URL(`http://127.0.0.1:${(server.address() as AddressInfo).port}/`),
-    )
-    await enterToken(page, 'secret')
-    t.true(await see(page, 'member 1'))
-  },
-)
-
-behindNginx(
   'the page follows an action that takes longer than nginx waits, also with a password in its address',
   async (t) => {
     const zk = await (await world(t, { size: 1 })).join(1)

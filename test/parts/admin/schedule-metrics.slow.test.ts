@@ -72,7 +72,7 @@ for (const [missed, kind] of [
 
 inBoth(
   test,
-  'a record of 0.6.0 has metrics, and an outage counts at most 100 times',
+  'a record without counts has metrics, and an outage counts at most 100 times',
   async (t, scene) => {
     const { world, one, zk } = scene
     const time = new Date(zk.clock.wall() - 86_400_000).toISOString()

@@ -31,9 +31,9 @@ test('a light signal keeps its first reason, and calls no listener that was remo
   const removed = () => t.fail()
   controller.addEventListener('abort', () => controller.removeEventListener('abort', removed))
   controller.addEventListener('abort', removed)
-  t.notThrows(() => controller.throwIfAborted())
+  t.false(controller.aborted)
   for (const message of ['first', 'second']) controller.abort(new Error(message))
-  t.throws(() => controller.throwIfAborted(), { message: 'first' })
+  t.like(controller.reason, { message: 'first' })
 })
 
 test('an iterator keeps the reason of its first end, and its disposal drops its events', async (t) => {

@@ -66,11 +66,6 @@ test('without a leader, a timeout withdraws the write of a recipe of another cop
   t.is(error.name, 'TimeoutError')
 })
 
-test('a recipe refuses a session of an older version at once, and names the cause', (t) => {
-  const older = { [Symbol.for('vivarium.Coordinator')]: true }
-  t.throws(() => new copy.Store(older, '/store'), { code: 'INSTALLATION' })
-})
-
 test('an error is an instance of the class of each copy, and of no subclass', (t) => {
   const error = new ZooKeeperError('NO_NODE', 'no such znode')
   class Own extends ZooKeeperError {}

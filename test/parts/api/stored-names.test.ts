@@ -1,4 +1,4 @@
-/** The names and digests that 0.7.0 computes from ids and secrets. They must never change. */
+/** The names and digests that are computed from ids and secrets. They must never change. */
 import test from 'ava'
 import { digestIdentity } from '../../../lib/app/api/auth.js'
 import { znodeNameOf } from '../../../lib/recipes/common/named-paths.js'

@@ -82,7 +82,7 @@ test('the stored schedules of a queue are listed with their times, and removed b
 })
 
 test('a schedule shows its current and its last run, and starts no second one', async (t) => {
-  const { ensemble, session, path, run } = await scene(t, SCHEDULE)
+  const { ensemble, session, run } = await scene(t, SCHEDULE)
   const stop = new AbortController()
   t.teardown(() => stop.abort())
   let end: (error?: Error) => void = () => undefined
@@ -108,11 +108,6 @@ test('a schedule shows its current and its last run, and starts no second one', 
   t.deepEqual(await run('run', '', true), ['{"name":"x","time":"TIME"}'])
   end()
   t.is(await shown(), `${head}; failures 0; ${last('succeeded')}`)
-  // The candidate of an old release has no data.
-  await session.setData(`${path}/turns/${session.getChildrenSync(`${path}/turns`).children[0]}`, '')
-  t.deepEqual(await run('run'), [
-    '1 UNIMPLEMENTED: the schedule "x" runs in a process of 0.3.0 or older, so no run was started',
-  ])
   stop.abort()
   await running
   await ensemble.advance(500)

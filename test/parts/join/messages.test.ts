@@ -30,15 +30,9 @@ test('each wrong option of join has a message that names it and what is expected
     [{ dir: '' }, `option 'dir' must be a path, not ""`],
     [{ dir: '\0' }, `option 'dir' must be a path, not "\\u0000"`],
     [{ dir: 1 }, "option 'dir' must be a path, not 1"],
-    ...[
-      'insecure',
-      'observer',
-      'strictAddresses',
-      'throttle',
-      'autoRestore',
-      'resume',
-      'readOnly',
-    ].map((name): [object, string] => [{ [name]: 1 }, `option '${name}' must be a boolean, not 1`]),
+    ...['insecure', 'observer', 'strictAddresses', 'autoRestore', 'resume', 'readOnly'].map(
+      (name): [object, string] => [{ [name]: 1 }, `option '${name}' must be a boolean, not 1`],
+    ),
     ...['advertise', 'name', 'zone', 'founders'].map((name): [object, string] => [
       { [name]: 1 },
       `option '${name}' is for instances, and needs 'discover'`,

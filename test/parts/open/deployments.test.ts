@@ -62,12 +62,11 @@ test('clients, threads and members get their own options', (t) => {
     tls: { ca: 'a' },
     auth: 'a:b',
     maxRequestBytes: 2,
-    resume: true,
   }
   t.deepEqual(deployment({}, { connect: 'a', ...options }), {
     kind: 'client',
     servers: 'a',
-    options,
+    options: { ...options, resume: true },
   })
   t.deepEqual(deployment({ AUTH: 'a:b' }, { port: 'p', timeout: 1, clone: true }), {
     kind: 'thread',

@@ -208,13 +208,6 @@ test('the failures of large jobs evict no result', async (t) => {
   t.is(await kept(), 'abcabc')
 })
 
-test('beside a member that evicts nothing, results leave space for other writes', async (t) => {
-  const { zk, keep } = await start(t)
-  const origin = { ...zk.current.origin, oldestProtocol: () => 11 }
-  Object.defineProperty(zk.current, 'origin', { value: origin })
-  await t.throwsAsync(keep('abcdefghij'), { message: /three quarters full/ })
-})
-
 test("a job's retry delay in a full state holds up no other job", async (t) => {
   const { world, shared, join, fill } = await start(t)
   const queue = shared.queue('hooks')

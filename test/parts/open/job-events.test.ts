@@ -48,8 +48,6 @@ inBoth(test, 'an item tells its time of put, and its last attempt', async (t, { 
     (value, item) => {
       seen.push([value, item.isLastAttempt])
       if (item.id === id) t.deepEqual(item.createdAt, createdAt)
-      // A program of an earlier release may keep its own data in these properties.
-      Object.assign(item, { createdAt: 1, isLastAttempt: false })
       fail()
     },
     { attempts: 2 },

@@ -22,7 +22,6 @@ async function alone(
   const session = await world.join(1, { resume: true })
   const shared = await open({
     session,
-    resume: true,
     connect: undefined,
     onError: (_, { kind, name }) => errors.push(`${kind} ${name}`),
   })

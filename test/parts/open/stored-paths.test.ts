@@ -1,4 +1,4 @@
-/** The paths and keys that `open` and the adapters of 0.7.0 store. They must never change. */
+/** The paths and keys that `open` and the adapters store. They must never change. */
 import test from 'ava'
 import { Hits } from '../../../lib/adapters/hits.js'
 import { storedKeyOf } from '../../../lib/adapters/keyv-keys.js'

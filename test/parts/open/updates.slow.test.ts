@@ -11,7 +11,7 @@ interface Cart {
   readonly items: readonly { readonly id: string }[]
 }
 
-/** The schema of an older release. It knows no notes, and no negative `n`. */
+/** The schema of an older version of the program. It knows no notes, and no negative `n`. */
 function older(value: unknown): Cart {
   const { n, items } = value as Cart
   if (n < 0) throw Object.assign(new Error('negative'), { code: 'BAD_DATA' })

@@ -65,7 +65,7 @@ test('the error of a malformed or contradictory variable names it', async (t) =>
     [{ SIZE: '100' }, /from 1 to 99.*VIVARIUM_SIZE/],
     [{ SECRET: ' ' }, /^VIVARIUM_SECRET is empty/],
     [{ TLS: join(tmpdir(), 'vivarium-absent') }, /^VIVARIUM_TLS is invalid: .*ca\.crt/],
-    [{}, /^option 'resume' of open/, { resume: false as never }],
+    [{}, /^unknown option 'resume'/, { resume: true } as object],
     [{}, /^unknown option 'timeOut'/, { timeOut: 1 } as object],
   ]
   for (const [values, message, options] of cases)

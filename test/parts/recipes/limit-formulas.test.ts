@@ -1,4 +1,4 @@
-/** The limits and size estimates of the recipes, as of 0.7.0. */
+/** The limits and size estimates of the recipes. */
 import test from 'ava'
 import { storeTtlOf } from '../../../lib/adapters/backend.js'
 import { payloadBytesOf } from '../../../lib/recipes/common/multis.js'

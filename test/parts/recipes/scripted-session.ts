@@ -79,7 +79,6 @@ export class ScriptedSession extends EventEmitter {
     },
   }
   readonly access = {
-    acceptsParts: true,
     isAnswerLost: (error: unknown) => codeOf(error) === 'OUTCOME_UNKNOWN',
     sendParts: (ops: Op[], parts: object) =>
       this.#send(`${ops.map(opText).join(', ')} ${JSON.stringify(parts)}`),

@@ -1,4 +1,4 @@
-/** The znodes that the recipes of 0.7.0 store. Their names must never change. */
+/** The znodes that the recipes store. Their names must never change. */
 import test from 'ava'
 import type { Session } from '../../../lib/index.js'
 import { KAZOO_LABEL, LABEL, MESSAGES } from '../../../lib/recipes/common/znode-names.js'

@@ -39,8 +39,6 @@ export class FakeReplica implements ViewPort {
   holdsRequests = false
   /** If true, txns wait for `deliver`. */
   holdsTxns = false
-  /** If true, the leader has a release in which a sync is a txn. */
-  isOld = false
   isClosed = false
   /** The newest round of syncs that has no answer. */
   #round: number | undefined
@@ -171,8 +169,7 @@ export class FakeReplica implements ViewPort {
   answerSyncs(): void {
     const round = this.#round
     this.#round = undefined
-    const zxid = this.isOld ? undefined : this.tree.lastZxid
-    if (round !== undefined) this.give({ kind: 'synced', round, zxid })
+    if (round !== undefined) this.give({ kind: 'synced', round, zxid: this.tree.lastZxid })
   }
 
   /** Sends the next txn with another digest than the leader's. */

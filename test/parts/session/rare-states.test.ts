@@ -1,11 +1,9 @@
 // What a session does in states that are rare: at its limits, during a repair, and at its end.
 import test from 'ava'
-import { HeldDeliveries } from '../../../lib/app/session/state/held-deliveries.js'
 import { LocalState } from '../../../lib/app/session/state/local-state.js'
 import { REQUESTS_PER_SESSION_MAX } from '../../../lib/core/base/limits.js'
 import { IMPLICIT_PARENT } from '../../../lib/core/protocol/retention.js'
 import { Session, acl } from '../../../lib/index.js'
-import { warningsOf } from '../recipes/fake-session.js'
 import { create } from '../tree/leader.js'
 import { openScene, tick } from './fake-replica.js'
 
@@ -155,25 +153,6 @@ test.serial('the warning of a drain names five jobs, and counts the others', asy
   }
   const text = 'drain() ends the session while these still run: a, b, c, d, e'
   t.deepEqual(warnings, [text, `${text} and 2 more`])
-})
-
-test('the deliveries of an earlier release keep their own steps, and gain holds and a warning', (t) => {
-  const zxids: number[] = []
-  class Released {
-    readonly eventHolders = new Set<object>()
-    readonly #limit = 5
-    add(_clock: unknown, zxid: number): void {
-      zxids.push(zxid)
-    }
-    holdsEventsUpTo(zxid: number): boolean {
-      return zxid > this.#limit
-    }
-  }
-  const deliveries = HeldDeliveries.of({ deliveries: new Released() as never })
-  for (const zxid of [5, 6]) deliveries.deliver(undefined as never, zxid, () => undefined)
-  t.deepEqual([zxids, deliveries.holdsEvents], [[6], true])
-  const warnings = warningsOf(() => deliveries.attempt(() => JSON.parse('{')))
-  t.regex(warnings.join(), /^an event or a result could not be delivered: .*JSON/)
 })
 
 test('an implicit parent is kept if another request has kept it, but not if it is gone', async (t) => {

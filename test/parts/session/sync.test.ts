@@ -1,7 +1,4 @@
-/**
- * A sync waits for a zxid that the leader names or the only voter publishes. It is a txn only for
- * an earlier leader.
- */
+/** A sync waits for a zxid that the leader names or the only voter publishes. */
 import test from 'ava'
 import type { Published } from '../../../lib/app/session/lifecycle/port.js'
 import { INCARNATION_KEY, openScene, tick } from './fake-replica.js'
@@ -70,41 +67,6 @@ test('a sync waits for the earlier writes of its session, even if its round has 
   replica.commit()
   replica.deliver()
   t.true(await isSettled(syncing))
-})
-
-test('a sync is a txn while the leader has an earlier release, and no longer afterwards', async (t) => {
-  const { replica, session } = await openScene()
-  replica.isOld = true
-  await Promise.all([session.sync(), session.sync(), session.create('/a'), session.sync()])
-  await Promise.all([session.sync(), session.sync()])
-  replica.isOld = false
-  await Promise.all([session.sync(), session.delete('/a'), session.sync()])
-  t.deepEqual(bodiesOf(replica), ['create', 'sync', 'sync', 'delete'])
-})
-
-test('with a leader of an earlier release, newer syncs do not keep a sync waiting', async (t) => {
-  const { replica, session } = await openScene()
-  replica.holdsRequests = true
-  void session.sync()
-  await tick()
-  void session.sync()
-  replica.give({ kind: 'synced', round: 1, zxid: undefined })
-  await tick()
-  t.deepEqual(bodiesOf(replica), ['sync'])
-})
-
-test('a sync that needs a txn gets it when the lapsed lease is back', async (t) => {
-  const { replica, session, clock } = await openScene({}, { resume: true, timeout: 1000 })
-  replica.holdsRequests = replica.isOld = true
-  void session.sync()
-  await tick()
-  clock.advance(2000)
-  replica.answerSyncs()
-  await tick()
-  t.deepEqual(bodiesOf(replica), [])
-  replica.confirm([session.id])
-  await tick()
-  t.deepEqual(bodiesOf(replica), ['sync'])
 })
 
 test('a sync waits for the repair of a View that has diverged', async (t) => {

@@ -25,8 +25,7 @@ import { isBrokenIn, linksOf, readPage } from '../../repository/pages.js'
 import { rootPath, temporaryDirectory } from '../../support.js'
 import { ADAPTERS, ATTEMPT, COMMONJS, COMMONJS_PARTS, MODULE, MODULE_PARTS } from './programs.js'
 import { COMPILER_OPTIONS, EXTREMES, NEW_SETTINGS, SETTINGS } from './programs.js'
-import { MISUSED, TYPED, WHOLE_API } from './programs.js'
-import { RELEASED_TYPES } from './released-types.js'
+import { INFERRED, MISUSED, TYPED, WHOLE_API } from './programs.js'
 import { SQLITE_PACKAGE } from './sqlite-package.js'
 import { withLinks } from '../../systems.js'
 import { IS_WINDOWS } from '../../../lib/shell/platform/system.js'
@@ -63,6 +62,7 @@ ava.before(async () => {
   for (const name of LENT) lend(name, project)
   for (const name of ['typed.ts', 'typed.mts', 'typed.cts']) write(name, TYPED)
   write('whole-api.mts', WHOLE_API)
+  write('inferred.mts', INFERRED)
   write('misused.mts', MISUSED)
   write('module.mjs', MODULE)
   write('commonjs.cjs', COMMONJS)
@@ -218,12 +218,8 @@ test('TypeScript finds its types with each setting for modules', async (t) => {
   }
 })
 
-test('the whole API, and TypeScript that was written for each release, compile with default and with strict options', async (t) => {
-  const files = ['whole-api.mts', 'misused.mts']
-  for (const [version, program] of Object.entries(RELEASED_TYPES)) {
-    write(`for-${version}.mts`, program)
-    files.push(`for-${version}.mts`)
-  }
+test('the whole API compiles with default and with strict options', async (t) => {
+  const files = ['whole-api.mts', 'inferred.mts', 'misused.mts']
   for (const options of EXTREMES) {
     const flags = options.split(' ').filter(Boolean)
     t.is(await compile('--noEmit', ...flags, ...files), '', options)

@@ -185,6 +185,69 @@ export async function scoped(): Promise<void> {
 }
 `
 
+/** Relies on types that follow from the kind of session, from options and from type arguments. */
+export const INFERRED: string = `
+import { gracefulShutdown } from 'vivarium'
+import type { Archive, CompletedItem, Coordinator, JoinOptions, QueueWorker, Session, Shared } from 'vivarium'
+import type { Client } from 'vivarium/client'
+import type * as recipes from 'vivarium/recipes'
+import { Config, Lock, Queue, schedule, shards, singleton } from 'vivarium/recipes'
+declare const zk: Session
+declare const client: Client
+declare const either: Coordinator
+declare const shared: Shared
+
+// A recipe hands out the kind of session that it was given.
+export const names = (handle: recipes.LockHandle) => handle.session.getChildrenSync('/').children
+export const wider = (handle: recipes.LockHandle): recipes.LockHandle<Coordinator> => handle
+export async function held<S extends Coordinator>(session: S, job: recipes.ScheduledJob<S>): Promise<S> {
+  void schedule(session, 'a', '@daily', job)
+  void shards<S>(session, 'a', 2, (_, run): S => run.session)
+  return (await new Lock(session, '/a').acquire()).session
+}
+export class Mine<S extends Coordinator> extends Queue<S> {}
+export const config = new Config<string, Client>(client, '/a', { validate: String })
+void singleton<number>(zk, 'a', (_, { session }) => session.id)
+void singleton<number>(client, 'a', () => 1)
+// @ts-expect-error a client has no synchronous reads
+void schedule(client, 'a', '@daily', (_, { session }) => session.getDataSync('/'))
+// @ts-expect-error the session may be a client
+void new Lock(either, '/a').with(({ session }) => session.getDataSync('/'))
+// @ts-expect-error a promise is no session
+void new Lock(Promise.resolve(zk), '/a')
+// @ts-expect-error a promise is no session
+void shards(Promise.resolve(zk), 'a', 2, () => undefined)
+for (const source of [shared, zk, client, Promise.resolve(shared)]) gracefulShutdown(source)
+
+// Queues
+declare const queue: Queue
+declare const plain: recipes.PutOptions
+declare const once: recipes.PutOnceOptions
+export const paths: Promise<string>[] = [queue.put('a'), queue.put('a', plain), queue.put('a', JSON.parse('{}'))]
+// @ts-expect-error a put with an id may do nothing
+export const literal: Promise<string> = queue.put('a', { id: 'a' })
+// @ts-expect-error a put with an id may do nothing
+export const declared: Promise<string> = queue.put('a', once)
+// @ts-expect-error running items cannot be cleared
+void queue.clear('running')
+const reports = shared.queue<string>('a').withResults<number>()
+export const result: Promise<number> = reports.result('a')
+export const completed: AsyncIterable<CompletedItem<string | undefined, number>> = reports.list('completed')
+export const retried: Promise<number> = reports.retryAll({ filter: ({ value }) => value?.length === 1 })
+export const worker: QueueWorker<string, number> = reports
+  .work((text) => text.length)
+  .on('completed', ({ value }) => value.length)
+
+// An archive of the program's own may ignore the signals, and may stream.
+class Bucket implements Archive {
+  async list() { return ['a'] }
+  async get() { return (async function* () { yield new Uint8Array(1) })() }
+  async create(_name: string, data: Blob) { return data.size > 0 }
+  async delete() {}
+}
+export const options: JoinOptions = { dir: 'data', archive: new Bucket() }
+`
+
 /** Each call is wrong. */
 export const MISUSED: string = `
 import { Session, join, open } from 'vivarium'

@@ -244,13 +244,3 @@ test('of reloads that overtake each other, the last one stays, and other names a
   )
   await t.throwsAsync(join({ dir, replace: '' }), { code: 'BAD_ARGUMENTS' })
 })
-
-test('the option throttle is accepted with any boolean, and changes nothing', async (t) => {
-  const dir = temporaryDirectory(t)
-  const [one, other] = [
-    await joined(t, { dir, throttle: false }),
-    await joined(t, { dir, throttle: true }),
-  ]
-  t.is(one.replica, other.replica)
-  await t.throwsAsync(join({ dir, throttle: 'no' as never }), { code: 'BAD_ARGUMENTS' })
-})

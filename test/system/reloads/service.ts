@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'
 import { ready } from '../../../lib/cluster/index.js'
 import { gracefulShutdown, open } from '../../../lib/index.js'
-import type { Session } from '../../../lib/index.js'
+import type { Session, Status } from '../../../lib/index.js'
 
 const FULL_SHARE = 0.7
 const LOGINS = 100
@@ -18,10 +18,7 @@ if (release === 'crashes') throw new Error('this release is broken')
 if (release === 'killed') process.kill(process.pid, 'SIGKILL')
 gracefulShutdown(shared)
 const zk = shared.zk as Session
-const status = (): { bytes: number; bytesLimit: number } => ({
-  bytesLimit: 0,
-  ...zk.replica.status(),
-})
+const status = (): Status => zk.replica.status()
 ready()
 
 // The limit is final only when all workers have joined.

@@ -226,8 +226,7 @@ export class Namespace implements WatchOwner, Requester {
 
   /**
    * A sync that does not wait for the session's earlier requests. Resolves with false if the caller
-   * must send an ordinary sync instead: on a client, under a leader of an old release, or if the
-   * session is suspended or has ended.
+   * must send an ordinary sync instead: on a client, or if the session is suspended or has ended.
    */
   syncUnordered(): Promise<boolean> {
     return this.core.syncUnordered()

@@ -49,8 +49,7 @@ export interface QuotaLimits {
    * replaces one znode with another rejects with `QUOTA_EXCEEDED`. Any client that may write in the
    * subtree can use the reserve too, and each new leader grants it again.
    *
-   * Apache ZooKeeper and leaders up to 0.8.0 ignore the option. A `setQuota` call in a process up
-   * to 0.8.0 removes it.
+   * Apache ZooKeeper ignores the option.
    *
    * @default false
    */

@@ -56,15 +56,10 @@ export interface TreeAccess extends StatReader {
    * `undefined` if it is unknown, as on a client.
    */
   readonly stateBytes: number | undefined
-  /**
-   * False if `sendParts` is known to apply nothing. Apache ZooKeeper, gateways and leaders up to
-   * 0.3.0 lack that request.
-   */
-  readonly acceptsParts: boolean
 
   /**
    * True if the leader would execute a will for that folder (core/protocol/will.ts). Clients lack
-   * it, and so do sessions up to 0.7.0.
+   * it.
    */
   acceptsWills?(folder: string): boolean
 
@@ -109,11 +104,8 @@ export interface TreeAccess extends StatReader {
    */
   rewrite(ops: readonly Op[], signal?: AbortSignal): Promise<OperationResult<AnySessionId>[]>
 
-  /**
-   * Sends a multi whose *parts* (groups of operations) can fail separately. Resolves with no
-   * results if that is not supported.
-   */
-  sendParts(ops: readonly Op[], parts: Parts): Promise<OperationResult<AnySessionId>[]>
+  /** Sends a multi whose *parts* (groups of operations) can fail separately. Clients lack it. */
+  sendParts?(ops: readonly Op[], parts: Parts): Promise<OperationResult<AnySessionId>[]>
 
   /** True if a write has failed with that error because a broken connection has lost its answer. */
   isAnswerLost(error: unknown): boolean

@@ -20,11 +20,11 @@ export interface Supervision {
   cutOff(work: RunningWork): void
   /**
    * Called before a `join` that founds an ensemble if `dir` has no data. Rejects if the process
-   * would lose the data of its service by that. Absent up to 0.7.0.
+   * would lose the data of its service by that.
    */
-  checkFounding?(dir: string): Promise<void> | undefined
+  checkFounding(dir: string): Promise<void> | undefined
   /** Called by each `join`, after any check. Returns the function to call at the join's end. */
-  beginJoin?(): () => void
+  beginJoin(): () => void
 }
 
 export function supervision(): Supervision | undefined {

@@ -4,7 +4,7 @@
  */
 import { codeOf } from '../../../core/base/kind.js'
 import { isTraced, trace } from '../../../app/api/job-channels.js'
-import type { DefaultSession } from '../../../app/session/any-session.js'
+import type { DefaultSession } from '../../../app/session/default-session.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import type { QueueItem } from '../dequeuing/queue-item.js'
 import { idAndKeyOf } from '../znodes/queue-format.js'

@@ -1,7 +1,7 @@
 /**
  * Promotes delayed items when they are due. A delayed item has its delay in its name, and no
  * consumer takes an item with such a name. At the due time, one transaction replaces it by an
- * ordinary item, which consumers of every version accept.
+ * ordinary item.
  *
  * The process that has put the item attempts that, and so does every process that consumes the
  * queue. The leader's clock decides whether an item is due.

@@ -66,7 +66,7 @@ export async function sendLock(
 }
 
 function withAdvice(queue: string, cause: ZooKeeperError): ZooKeeperError {
-  const message = `no job of ${queue} can start, because there is no space for its lock. If a hard quota on the queue or an ancestor is full, raise it. If workers may exceed that quota, you can instead give it the option 'reserve: true' with setQuota. Apache ZooKeeper and leaders up to 0.8.0 ignore that option, and hundreds of queues can use up a reserve. The refusal was: ${reasonOf(cause)}`
+  const message = `no job of ${queue} can start, because there is no space for its lock. If a hard quota on the queue or an ancestor is full, raise it. If workers may exceed that quota, you can instead give it the option 'reserve: true' with setQuota. Apache ZooKeeper ignores that option, and hundreds of queues can use up a reserve. The refusal was: ${reasonOf(cause)}`
   const { code, path, index, results } = cause
   return new ZooKeeperError(code, message, { path, index, results, cause })
 }

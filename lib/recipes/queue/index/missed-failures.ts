@@ -58,8 +58,8 @@ export class MissedFailures {
 
   /**
    * Call it after a persistent item was read again. If the item has failed without an error record,
-   * as under 0.3.0, there are probably more such items, and each would cost a refused lock request.
-   * So all items are then read once.
+   * there are probably more such items, and each would cost a refused lock request. So all items
+   * are then read once.
    *
    * @returns `undefined` if nothing needs to be read.
    */

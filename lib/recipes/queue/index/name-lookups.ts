@@ -4,8 +4,8 @@
  * record or a backoff override is its item.
  *
  * An id's marker znode cannot store the name of its item, because the sequence number is not known
- * before the txn, and older versions rename items. So a consumer asks its in-memory index. Any
- * other session lists a long folder (a child of the queue's znode) once, and then watches it.
+ * before the txn. So a consumer asks its in-memory index. Any other session lists a long folder (a
+ * child of the queue's znode) once, and then watches it.
  */
 import { joinPath } from '../../../core/protocol/path.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'

@@ -252,8 +252,7 @@ async function replacementOf(
     ]
   }
   const override = overrideName(item.name, stat.version + 1, fresh.delayMs)
-  // Reset the crash count. Also, a consumer of 0.3.0 does not check the marker, but its result
-  // fails without its delivery record.
+  // Reset the crash count.
   const stale = deliveryNames.map((name) => pathIn(queue, DELIVERIES, name))
   const oldOverride = metadata.replaced && pathIn(queue, RETRIES, metadata.replaced)
   if (oldOverride && (await fetchStat(session, oldOverride))) stale.push(oldOverride)

@@ -85,7 +85,7 @@ export async function fetchDetails(
     state === 'running' ? fetchStat(session, pathIn(queue, LOCKS, item.name)) : null,
   ])
   if (found === undefined) return undefined
-  // An id or key of more than 64 bytes is missing if version 0.3.0 has put the item.
+  // An id or key of more than 64 bytes is unknown if the metadata lacks it.
   const { data, stat } = found
   const { id, key } = idAndKeyOf(item, metadata)
   const attempts = failuresOf(item, stat.version, metadata)

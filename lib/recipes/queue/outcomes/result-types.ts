@@ -1,7 +1,4 @@
-/**
- * The types that `withResults` adds to a queue. The classes lack them, because a further state or
- * overload would break programs that switch over the states, or that override a method.
- */
+/** The types that `withResults` adds to a queue. */
 import type { TimeoutOptions } from '../../common/timeouts.js'
 import type { QueueState } from '../index/item-scan.js'
 import type { BulkOptions } from '../management/bulk-changes.js'

@@ -1,7 +1,7 @@
 /**
- * Implements `result`. A job's id marker exists exactly as long as the job is in the queue, in
- * every version. So a call waits for the deletion of that marker, and then reads what the same txn
- * has created: a completed job, a dead letter, or nothing.
+ * Implements `result`. A job's id marker exists exactly as long as the job is in the queue. So a
+ * call waits for the deletion of that marker, and then reads what the same txn has created: a
+ * completed job, a dead letter, or nothing.
  */
 import { codeOf } from '../../../core/base/kind.js'
 import { ZooKeeperError } from '../../../core/protocol/zookeeper-error.js'

@@ -23,10 +23,7 @@ const LENGTH_BYTES = 4
 /** The size of the listing is estimated once per this many puts. */
 const PUTS_PER_CHECK = 64
 const RECHECK_MS = 1000
-/**
- * The share of the heap budget that an index may use. With a lower share, a client would refuse
- * items that 0.3.0 accepts.
- */
+/** The share of the heap budget that an index may use. */
 const HEAP_SHARE = 0.8
 
 /** A session's estimates of the sizes of listings. */

@@ -78,8 +78,8 @@ export async function storeSchedule(
     const old = found?.schedule
     const keepsTimes =
       old && isSame(old.definition.when, when) && old.definition.timeZone === timeZone
-    // Up to 0.8.0, a date may have been stored with another time. A correction to a time that
-    // has passed would skip its job.
+    // The stored `nextAt` of a date may differ from that date. A correction to a time that has
+    // passed would skip its job.
     const isLost = missed === 'skip' && (cron?.date ?? Infinity) < session.clock.wall()
     const { nextAt, settled } = keepsTimes
       ? { nextAt: isLost ? old.nextAt : (cron?.date ?? old.nextAt), settled: old.settled }
@@ -87,7 +87,7 @@ export async function storeSchedule(
     const isStored = old?.nextAt === nextAt && isSame(old.definition, definition)
     if (isStored && found?.hasTimer === true && old.data.equals(data)) return undefined
     const lastAt = old?.lastAt
-    const revision = newRevision(session, definition)
+    const revision = newRevision(session)
     const skipped = definition.overlap === false ? old?.skipped : undefined
     const schedule = { definition, data, isTemporary, revision, nextAt, lastAt, skipped, settled }
     return scheduleWrites(queue, schedule, found ? 'setData' : 'create')

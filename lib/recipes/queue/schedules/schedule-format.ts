@@ -26,11 +26,7 @@ export const TIMERS = 'timers'
 /** A longer id appears in names as its hash. */
 const NAME_BYTES_MAX = 64
 const TIMER_NAME = /^(.+)@(\d+),[\d-]+$/s
-/**
- * Ends the revision of a schedule with `overlap: false`. A worker of 0.6.0 rewrites a record
- * without the fields that it does not know, but keeps the revision, in which it accepts digits and
- * hyphens.
- */
+/** A record without `overlap` means `overlap: false` if its revision ends with this. */
 const NO_OVERLAP = '-'
 
 export interface StoredSchedule {
@@ -45,12 +41,12 @@ export interface StoredSchedule {
   readonly lastAt: number | undefined
   /** The number of times that `overlap: false` has skipped; `undefined` before the first. */
   readonly skipped: number | undefined
-  /** See schedule-times.ts. Releases up to 0.8.0 do not store it, and their workers drop it. */
+  /** See schedule-times.ts. A record may lack it. */
   readonly settled?: readonly Range[] | undefined
 }
 
-export function newRevision(session: Coordinator, { overlap }: Definition): string {
-  return session.uniqueId().join('-') + (overlap === false ? NO_OVERLAP : '')
+export function newRevision(session: Coordinator): string {
+  return session.uniqueId().join('-')
 }
 
 export function recordPath(queue: string, id: string): string {

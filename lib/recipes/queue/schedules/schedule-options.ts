@@ -48,8 +48,7 @@ export interface QueueScheduleOptions extends Omit<PutOptions, 'delay'> {
   /**
    * If false, a time gets no job while the schedule's last job is unfinished: waiting, delayed,
    * running or awaiting a retry. So jobs do not pile up behind a slow or failing one. Such a time
-   * is not made up for, and `schedules` counts it in `skipped`. Workers of 0.6.0 ignore this
-   * option.
+   * is not made up for, and `schedules` counts it in `skipped`.
    *
    * `skipped` leaves out times that were missed anyway, and lasts until the option is removed.
    *

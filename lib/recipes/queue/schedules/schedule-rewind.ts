@@ -53,7 +53,7 @@ export async function rewindIfAhead(
     warnOnce(message, `a schedule of ${queue} waits for the clock`)
     return schedule.nextAt
   }
-  const next = { ...schedule, ...position, revision: newRevision(session, definition) }
+  const next = { ...schedule, ...position, revision: newRevision(session) }
   const writes = scheduleWrites(queue, next, 'setData')
   await multiInFolders(
     session,

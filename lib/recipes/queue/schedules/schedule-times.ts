@@ -90,7 +90,7 @@ export function dueTimes(
 ): Position & { readonly time: number | undefined } {
   const { definition, nextAt } = schedule
   const times = timesOf(schedule)
-  // Up to 0.8.0, a date may have been stored as due too early.
+  // The stored `nextAt` of a date may be too early.
   const { date = nextAt } = times
   if (nextAt < date) return { time: undefined, nextAt: date, settled: schedule.settled }
   const missedUntil = now - nextAt > LATE_MS_MAX ? now : Math.min(since, now)

@@ -1,6 +1,6 @@
 /**
  * The storage format of completed jobs, progress and cancellation. Only a program that uses these
- * features gets their znodes, and 0.5.0 ignores them.
+ * features gets their znodes.
  */
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { fetchZnode } from '../../common/reads.js'
@@ -27,7 +27,7 @@ export type JobIdentity = Pick<ItemStat, 'ctime' | 'czxid'>
 export interface Completion {
   /**
    * A job may be evicted if its line begins with this field and `createdAt`
-   * (core/tree/kept-results.ts). 0.6.0 ignores it.
+   * (core/tree/kept-results.ts).
    */
   readonly evict?: boolean | undefined
   readonly id?: string | undefined

@@ -1,7 +1,6 @@
 /**
  * The storage format of a queue: the names of its znodes, the writes that change an item's state,
- * and how to tell that state. All versions of Vivarium share this format. docs/internals/queue.md
- * has a diagram.
+ * and how to tell that state. docs/internals/queue.md has a diagram.
  *
  * An *item* is one job: a znode with the job's data. Each failed attempt writes that data again, so
  * the znode's version counts the failures. The children of the queue's znode, called *folders*,
@@ -92,8 +91,8 @@ export const ITEM_PREFIX = 'item-'
  * An item's name is `item-<priority>-<markers><number>`, and
  * `item-<priority>-after-<ms>-<markers><number>` during its delay. The number is a sequence number,
  * or `<zxid>.<count>` for a temporary item. The markers are `id=<id>,` and
- * `key=<key>,<zxid>.<count>,`, if the item has an id or a key (index/markers.ts). An older version
- * of Vivarium ignores the names that have a part which it does not know.
+ * `key=<key>,<zxid>.<count>,`, if the item has an id or a key (index/markers.ts). Other names are
+ * ignored.
  */
 const ITEM_NAME =
   /^item-(\d{1,4})-(?:after-(\d+)-)?(id=[^,@]+,)?(key=[^,@]+,\d+\.\d+,)?(?:(-?\d{10,})|\d+\.\d+)$/
@@ -113,8 +112,7 @@ const KEEP_ALIVE_OR_REGISTRATION_PATH =
 
 /**
  * The data of a delivery record while its attempt runs alone, so that a crash is due to this item
- * (../consuming/final-attempt.ts). Up to 0.8.0, it meant only that the session ran no other item of
- * the queue.
+ * (../consuming/final-attempt.ts). If several records of an item have it, only the latest decides.
  */
 export const ALONE = 'alone'
 /** Replaces `ALONE` before other jobs start. It is no longer, so that it needs no space. */
@@ -426,9 +424,8 @@ export function parseObject<T>(data: Buffer | undefined): Partial<T> {
 }
 
 /**
- * True for a *parking* lock, which holds an item back although it is not running: a consumer of
- * 0.3.0 keeps one during a retry delay, and an item that is too large to be moved gets one. Any
- * other lock means that the item is running.
+ * True for a *parking* lock, which holds an item back although it is not running. An item that is
+ * too large to be moved gets one. Any other lock means that the item is running.
  */
 export function isParkingLock(lock: Pick<ItemStat, 'version'>): boolean {
   return lock.version > 0

@@ -19,7 +19,7 @@ import { Locks } from '../../../../lib/recipes/locks/locks.js'
 import { Semaphore } from '../../../../lib/recipes/locks/semaphore.js'
 import { Topic } from '../../../../lib/recipes/topic/topic.js'
 import { oneVoter } from '../one-voter.js'
-import { ScriptedSession, outcomeOf } from '../scripted-session.js'
+import { outcomeOf } from '../scripted-session.js'
 import { namesIn } from '../support.js'
 
 const BAD = 1.5 as never
@@ -155,12 +155,6 @@ test('a bad argument of a recipe is refused with its name, what was expected and
     ['a', { ifAvailable: true, signal: AbortSignal.abort() }, /cannot be combined$/],
   ] as const)
     t.regex(String(await locks.request(name, options, job).catch(String)), message)
-})
-
-test('a session of an older version is refused with advice', (t) => {
-  const { session } = new ScriptedSession()
-  Reflect.deleteProperty(session, 'context')
-  t.throws(() => new Barrier(session, '/a'), { code: 'INSTALLATION', message: /npm ls vivarium/ })
 })
 
 test('a drain can name each call that it waits for, and an ended call keeps no listener', async (t) => {

@@ -103,14 +103,14 @@ test('a batch retries its failed writes alone, and its choices only if all have 
   }
 })
 
-test('a server without parts gets the writes as one multi, except those that keep their order', async (t) => {
+test('a client sends the writes as one multi, except those that keep their order', async (t) => {
   for (const [reply, end] of [
     [[{ kind: 'check' }, ...deletes(2)], '1'],
     [NO_NODE, 'alone'],
   ] as const) {
     const [fake, events] = [new ScriptedSession(reply), [] as string[]]
     const part = (path: string): Part => partOf([op.delete(path)], events)
-    fake.access.acceptsParts = false
+    Reflect.deleteProperty(fake.access, 'sendParts')
     const writes = [
       partOf([op.check('/a'), op.delete('/a')], events),
       { ...part('/b'), mustKeepOrder: true },

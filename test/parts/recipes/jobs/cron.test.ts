@@ -163,7 +163,7 @@ test('every supported form of a date is read exactly, and without a warning', (t
           const text = weekday + day + time + zone
           const cron = new Cron(text, 'Asia/Tokyo')
           t.deepEqual([cron.date, cron.warnings], [Date.UTC(2099, 5, 3, hour, 5), []], text)
-          // Older releases pass the stored expression to croner.
+          // The stored expression is in croner's syntax.
           t.notThrows(() => new Croner(cron.expression), text)
           t.is(new Cron(cron.expression, 'Asia/Tokyo').date, cron.date, text)
         }

@@ -34,7 +34,7 @@ const RECORD = {
 const parse = (fields: object, token = 5): ScheduleRecord =>
   parseRecord(JSON.stringify({ ...RECORD, ...fields }), token)
 
-function scheduleOf(fields: object = {}, owners = ['takes-requests']): ScriptedSession {
+function scheduleOf(fields: object = {}, owners = ['']): ScriptedSession {
   const fake = new ScriptedSession().put(
     '/s',
     { version: 3 },
@@ -189,7 +189,6 @@ test('the state of a schedule shows only times that its expression has', async (
 test('a request for a run is not stored if no owner can start it', async (t) => {
   for (const [fake, answer] of [
     [scheduleOf({}, []), { outcome: 'noProcess' }],
-    [scheduleOf({}, ['', 'takes-requests']), { outcome: 'unsupported' }],
     [scheduleOf({ running: RUN }), { outcome: 'busy', time: 1 }],
   ] as const) {
     t.deepEqual(await requestRun(fake.session, '/s'), answer)
@@ -222,7 +221,7 @@ test('a request for a run has an unknown outcome only after it was stored', asyn
     t.regex(fake.sent()[1]!, /"isRequested":true/)
     fake
       .put('/s', {}, JSON.stringify({ ...RECORD, ...fields }))
-      .put('/s/turns/latch-0000000000', { czxid }, 'takes-requests')
+      .put('/s/turns/latch-0000000000', { czxid }, '')
     for (const ms of [50, 20]) await fake.advance(ms)
     t.regex(await answer, expected)
   }

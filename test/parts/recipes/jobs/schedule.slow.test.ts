@@ -214,26 +214,23 @@ test('wrong arguments are refused by name', async (t) => {
   }
 })
 
-test.serial(
-  'a schedule warns once of an abbreviated zone, and stores what older releases read',
-  async (t) => {
-    const warnings = warningsLike(t, /abbreviation/)
-    const { world, sessions } = await scene(t, { size: 1 })
-    const runs = startAll([sessions[0]], '0/2 * * * *', { timeZone: 'BST' })
-    await world.until(() => runs.length === 3, { timeout: 7 * MINUTE })
-    t.deepEqual(gaps(runs), [2, 2])
-    const { data } = sessions[0].getDataSync('/schedules/job', { encoding: 'utf8' })
-    t.like(JSON.parse(data), { expression: '0-59/2 * * * *', timeZone: 'Asia/Dhaka' })
-    t.deepEqual(await warnings(), [
-      `the schedule "job": option 'timeZone' is the abbreviation "BST", which is taken for Asia/Dhaka. Write 'Asia/Dhaka' if you mean that zone. Otherwise write the name of your zone, such as 'Europe/London' or 'America/New_York'`,
-    ])
-  },
-)
+test.serial('a schedule warns once of an abbreviated zone, and stores its full name', async (t) => {
+  const warnings = warningsLike(t, /abbreviation/)
+  const { world, sessions } = await scene(t, { size: 1 })
+  const runs = startAll([sessions[0]], '0/2 * * * *', { timeZone: 'BST' })
+  await world.until(() => runs.length === 3, { timeout: 7 * MINUTE })
+  t.deepEqual(gaps(runs), [2, 2])
+  const { data } = sessions[0].getDataSync('/schedules/job', { encoding: 'utf8' })
+  t.like(JSON.parse(data), { expression: '0-59/2 * * * *', timeZone: 'Asia/Dhaka' })
+  t.deepEqual(await warnings(), [
+    `the schedule "job": option 'timeZone' is the abbreviation "BST", which is taken for Asia/Dhaka. Write 'Asia/Dhaka' if you mean that zone. Otherwise write the name of your zone, such as 'Europe/London' or 'America/New_York'`,
+  ])
+})
 
-test('a date that 0.8.0 has run too early does not run again', async (t) => {
+test('a date whose record shows a run that was too early does not run again', async (t) => {
   const { world, sessions } = await scene(t, { size: 1 })
   const [zk] = sessions
-  // 0.8.0 takes CST for the offset -0600, which is 6 hours before this date.
+  // croner takes CST for the offset -0600, which is 6 hours before this date.
   const time = Math.floor(zk.clock.wall() / 1000) * 1000 - 359 * MINUTE
   const local = new Date(time - 360 * MINUTE).toISOString().slice(0, 19).replace('T', ' ')
   const expression = `${local} -1200 CST`

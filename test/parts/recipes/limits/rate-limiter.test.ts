@@ -392,7 +392,7 @@ test('permits count for only one more interval when the clocks are set back', as
   t.is(await drain(sessions[0], options), 2)
 })
 
-test('a limiter shares its count with older releases, in their format', async (t) => {
+test('a limiter shares its count with sessions that write only the main znode', async (t) => {
   const { world, sessions } = await scene(t)
   const [one] = sessions
   const options = { limit: 10, interval: 5000.5 }

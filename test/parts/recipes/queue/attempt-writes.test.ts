@@ -136,17 +136,6 @@ test('a cancelled item only unlocks and frees its key, even if it is requeued', 
   ])
 })
 
-test('a program may assign its own id and key to an item', async (t) => {
-  const [, item] = await locked(t)
-  for (const name of ['id', 'key'] as const) {
-    item[name] = 'own'
-    t.deepEqual(
-      Object.getOwnPropertyDescriptor(item, name),
-      Object.getOwnPropertyDescriptor({ [name]: 'own' }, name),
-    )
-  }
-})
-
 test('progress overwrites a znode whose creation was not answered', async (t) => {
   const [zk, item] = await locked(t)
   zk.reply(failure('NODE_EXISTS'))

@@ -175,7 +175,7 @@ test('processes hand the turn over without a pause of their own for each job', a
   t.is(done, 100)
 })
 
-test('of the records that a serial worker of 0.8.0 has left, only the latest decides', async (t) => {
+test('of several records of attempts that ran alone, only the latest decides', async (t) => {
   const { world, sessions } = await scene(t)
   const [one] = sessions
   const runs: string[] = []

@@ -43,7 +43,7 @@ test('delayed items share one timer, and their producer makes them ordinary item
   const items = Array.from({ length: 250 }, (_, index) => String(index))
   await Promise.all(items.map((item) => queue.put(item, { delay: 10_000, priority: 7 })))
   t.is(timers, 1)
-  // Consumers of earlier releases accept exactly these names.
+  // These names are a stored format.
   const ordinary = (): string[] =>
     namesIn(one, '/jobs/items').filter((name) => /^item-0007-\d{10}$/.test(name))
   t.deepEqual(ordinary(), [])

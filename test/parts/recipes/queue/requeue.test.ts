@@ -2,7 +2,6 @@
 import test from 'ava'
 import { Queue, RateLimiter } from '../../../../lib/recipes/index.js'
 import type { RequeueOptions } from '../../../../lib/recipes/queue/dequeuing/requeue-options.js'
-import { warningsLike } from '../../../support.js'
 import { simulated } from '../../client/simulated.js'
 import { namesIn, scene } from '../support.js'
 
@@ -63,19 +62,25 @@ test('a consumer paces each key by a limiter, and delivers each item once', asyn
   t.deepEqual(namesIn(sessions[0], '/jobs/items'), [])
 })
 
-test('an unknown or invalid option of requeue warns once, and the item keeps its place', async (t) => {
+test('a wrong option of requeue is refused, and the item stays held', async (t) => {
   const { sessions } = await scene(t)
-  const warnings = warningsLike(t, /^requeue/)
   const queue = new Queue(sessions[0], '/jobs')
   const path = await queue.put('job')
-  for (const options of [{ after: 5 }, { after: 5 }, { delay: '5' }, { delay: -1 }, null, {}]) {
-    const item = await queue.takeLocked()
-    t.is(item.path, path)
-    await item.requeue(options as RequeueOptions)
+  const item = await queue.takeLocked()
+  const rows: [unknown, RegExp][] = [
+    [{ after: 5 }, /^unknown option 'after'/],
+    [{ delay: '5' }, /^option 'delay' must be a number of ms .*, not "5"$/],
+    [{ delay: Number.NaN }, /^option 'delay' must be a number of ms .*, not NaN$/],
+    [{ atEnd: 1 }, /^option 'atEnd' must be a boolean, not 1$/],
+    [null, /^options must be an object, not null$/],
+  ]
+  for (const [options, message] of rows) {
+    await t.throwsAsync(item.requeue(options as RequeueOptions), { code: 'BAD_ARGUMENTS', message })
+    t.true(item.held)
   }
-  const said = await warnings()
-  t.is(said.length, 2)
-  t.regex(said.join('\n'), /option 'after'.*\n.*option 'delay'.*not "5"$/)
+  // A negative delay counts as none, so the item keeps its place.
+  await item.requeue({ delay: -1 })
+  t.is((await queue.takeLocked()).path, path)
 })
 
 test('items with ids can be deferred below a full quota', async (t) => {

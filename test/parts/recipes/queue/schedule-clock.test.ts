@@ -19,7 +19,7 @@ function work(queue: Queue<Coordinator>): string[] {
   return ids
 }
 
-/** Makes the record look as if an earlier release had written it. */
+/** Removes the optional field `settled` from the record. */
 async function dropRanges(zk: Session, path: string): Promise<void> {
   const [line, data] = String((await zk.getData(path)).data).split('\n')
   const { settled: _, ...rest } = JSON.parse(line!) as Record<string, unknown>
@@ -48,14 +48,14 @@ inBoth('running schedules go on after a clock that was ahead', async (t, scene) 
   for (const id of Object.keys(SECONDLY)) await queue.unschedule(id)
 })
 
-for (const isOld of [false, true]) {
-  const stored = isOld ? 'an earlier release has stored' : 'were stored'
+for (const lacksRanges of [false, true]) {
+  const stored = lacksRanges ? 'were stored without periods' : 'were stored'
   inBoth(`a new worker corrects schedules that ${stored} a year ahead`, async (t, scene) => {
     const { world, zk, queue, worker } = scene
     stepServers(world, YEAR_MS)
     for (const [id, when] of Object.entries(SECONDLY)) {
       await queue.schedule(id, when, '')
-      if (isOld) await dropRanges(zk, `/jobs/schedules/${id}`)
+      if (lacksRanges) await dropRanges(zk, `/jobs/schedules/${id}`)
     }
     stepServers(world, -YEAR_MS)
     const ids = work(worker)
@@ -80,16 +80,16 @@ test('a rare schedule follows a corrected clock before its next time, and warns'
   t.regex((await warnings()).join(), /^the leader's clock was set back.* "a" .*continues with/)
 })
 
-for (const isOld of [false, true]) {
-  const record = isOld ? 'the record of an earlier release' : 'a new record'
+for (const lacksRanges of [false, true]) {
+  const record = lacksRanges ? 'a record without periods' : 'a whole record'
   test(`a schedule waits rather than repeat its times, with ${record}`, async (t) => {
     const { world, zk } = await oneVoter(t)
-    const queue = new Queue<Coordinator>(zk, `/waits-${isOld}`)
+    const queue = new Queue<Coordinator>(zk, `/waits-${lacksRanges}`)
     const warnings = warningsLike(t, new RegExp(queue.path))
     await queue.schedule('a', { every: 20_000 }, '')
     const ids = work(queue)
     await world.advance(130_000)
-    if (isOld) await dropRanges(zk, `${queue.path}/schedules/a`)
+    if (lacksRanges) await dropRanges(zk, `${queue.path}/schedules/a`)
     const before = await nextTimes(queue)
     stepClock(zk, -5000)
     await world.advance(1000)

@@ -18,7 +18,7 @@ function due(definition: Definition, nextAt: number, now: number, since = 0): un
   return [times.time, times.nextAt]
 }
 
-test('a date that 0.7.0 has stored with another time gets one job, and not early', (t) => {
+test('a date that is stored with another time gets one job, and not early', (t) => {
   const date = Date.UTC(2028, 5, 20, 9)
   const launch = checkDefinition('a', new Date(date).toUTCString(), { timeZone: 'Asia/Tokyo' })
   t.deepEqual(due(launch, date - HOUR_MS, date - HOUR_MS), [undefined, date])
@@ -147,7 +147,7 @@ test('the warnings of schedules name the queue and the step that fails', async (
   t.regex(texts[0]!, /\/schedules\/a is not a valid schedule.*BAD_DATA/)
 })
 
-test('a date that 0.8.0 refuses is stored in a form that its workers read', async (t) => {
+test('a date that croner refuses is stored in ISO 8601', async (t) => {
   const { queue } = await oneVoter(t)
   await queue.schedule('a', '3 June 2099 9:00pm +0200 CEST', '')
   t.like(await queue.schedules(), [{ when: '2099-06-03T21:00:00+02:00' }])

@@ -1,10 +1,8 @@
 // How large a key set may become. The tests are synchronous, because the heap's budget is global.
 import test from 'ava'
-import { RELEASE_030_PROTOCOL } from '../../../../lib/core/protocol/member.js'
 import { StateBudget, heapBudget } from '../../../../lib/recipes/common/budgets.js'
 import { KeyCapacity } from '../../../../lib/recipes/store/key-capacity.js'
 import type { Command } from '../../../../lib/recipes/store/key-commands.js'
-import { OldLimits } from '../../../../lib/recipes/store/key-old-limits.js'
 import { KeyShare, Pool } from '../../../../lib/recipes/store/key-shares.js'
 import { KeyTable } from '../../../../lib/recipes/store/key-table.js'
 import { fakeSession, warningsOf } from '../fake-session.js'
@@ -15,7 +13,6 @@ interface Setting {
   /** The part of a heap of 4 MB that the application leaves. By default, the heap has no limit. */
   readonly roomBytes?: number
   readonly othersBytes?: number
-  readonly isOld?: boolean
 }
 
 const keyLimit = { maxKeys: Infinity, evicts: false }
@@ -41,11 +38,8 @@ function tableOf(keys: number, length: number): KeyTable {
 }
 
 /** The state's limit is 3 MB. Other znodes leave the keys only the minimum budget of 1.2 MB. */
-function sessionOf({ roomBytes, isOld }: Setting): FakeSession {
-  const origin = {
-    stateLimitBytes: () => 3e6,
-    oldestProtocol: () => RELEASE_030_PROTOCOL + (isOld ? 0 : 1),
-  }
+function sessionOf({ roomBytes }: Setting): FakeSession {
+  const origin = { stateLimitBytes: () => 3e6 }
   const state = { heapBytes: roomBytes ? 4e6 : Infinity, heapRoomBytes: roomBytes ?? Infinity }
   return fakeSession({ origin, access: { stateBytes: 1e9 } }, { state })
 }
@@ -96,16 +90,13 @@ test('a set is full at the size that its kind, its budget and the other sets all
     [{ roomBytes: 4e6, othersBytes: 4_370_000 }, 30_000, 20_000, 65_536],
     [{ roomBytes: 4e6, othersBytes: 4_500_000 }, 1, 1, 65_536],
     [{ roomBytes: 500_000, othersBytes: 187_500 }, 100_000, 100_000, 100_000],
-    [{ roomBytes: 4e6, isOld: true }, 800_000, 800_000, 800_000],
   ]
   for (const [setting, ...limits] of rows) {
     for (const [at, kind] of (['store', 'cache', 'limits'] as const).entries()) {
       const limit = limits[at]!
       for (const bytes of limit === 1 ? [0] : [limit - 2, limit])
         withCapacity({ ...setting, kind }, (capacity) => {
-          capacity.count(
-            sized(setting.roomBytes ? { heapBytes: bytes, oldHeapBytes: 2 * bytes } : { bytes }),
-          )
+          capacity.count(sized(setting.roomBytes ? { heapBytes: bytes } : { bytes }))
           t.is(
             capacity.refusals() === undefined,
             bytes === limit - 2,
@@ -131,9 +122,9 @@ test('a refusal names the fuller memory, and the size and limit of the set', (t)
       `5 bytes of the state; other stores have taken the rest${state}`,
     ],
     [
-      { roomBytes: 4e6, isOld: true },
-      { heapBytes: 2 ** 21, oldHeapBytes: 2 ** 21 },
-      '2.0 MiB of the heap; their limit is 1.5 MiB (flag --max-old-space-size). The limits are lower while a member runs Vivarium 0.3.0',
+      { roomBytes: 4e6 },
+      { heapBytes: 3 * 2 ** 20 },
+      '3.0 MiB of the heap; their limit is 2.7 MiB (flag --max-old-space-size)',
     ],
   ]
   for (const [setting, sizes, text] of rows)
@@ -173,12 +164,11 @@ test('the values of a full set may grow only within its reserve', (t) => {
     [{ othersBytes: 1_200_000 }, 'bytes', 333_334],
     [{ othersBytes: 1_600_000 }, 'bytes', 18_431],
     [{ roomBytes: 4e6 }, 'heapBytes', 4_400_000],
-    [{ roomBytes: 4e6, isOld: true }, 'heapBytes', 2_700_000],
   ]
   for (const [setting, size, refusedAt] of rows)
     for (const bytes of [refusedAt - 1, refusedAt])
       withCapacity(setting, (capacity) => {
-        capacity.count(Object.assign(tableOf(1, 5), { [size]: bytes, oldHeapBytes: bytes }))
+        capacity.count(Object.assign(tableOf(1, 5), { [size]: bytes }))
         const errors = [set('100', 5), set('100', 6), set('new')].map(capacity.refusals()!)
         t.deepEqual(errors.map(Boolean), [false, bytes === refusedAt, true], String(bytes))
       })
@@ -362,24 +352,4 @@ test('a set is assured of two thirds of what the others leave of the pool', (t) 
   pool.takenBytes = 5250
   t.deepEqual([assured(second)[1], second.owedBytes(1600, false)], [150, 0])
   t.is(second.assuredBytes(Infinity, false, 1), Infinity)
-})
-
-test('the limits of 0.3.0 divide one pool, with minimum sizes until its reserve is used', (t) => {
-  const session = sessionOf({})
-  const [own, other] = [new OldLimits(session), new OldLimits(session)]
-  const rows: [othersBytes: number, isCache: boolean, store: number, cache: number][] = [
-    [1.2e6, false, 2.4e6, 1.8e6],
-    [1.2e6, true, 2.4e6, 2.4e6],
-    [5_398_999, false, 65_536, 300_000],
-    [5_399_000, false, 1, 1],
-  ]
-  for (const hasEvicted of [false, true])
-    for (const [bytes, isCache, ...limits] of rows) {
-      own.count(sized({ bytes: 1000 }), hasEvicted)
-      other.count(sized({ bytes }), isCache)
-      t.deepEqual(
-        [false, true].map((evicts) => own.limitIn('bytes', 4.8e6, evicts)),
-        limits,
-      )
-    }
 })

@@ -4,7 +4,7 @@ import { decodeCommands, encodeCommands } from '../../../../lib/recipes/store/ke
 import { RateLimiter, Store } from '../../../../lib/recipes/index.js'
 import { namesIn, scene } from '../support.js'
 
-test('each command is stored as in earlier releases', async (t) => {
+test('each command keeps its stored format', async (t) => {
   const [zk] = (await scene(t)).sessions
   const store = new Store(zk, '/s')
   const limiter = new RateLimiter(zk, '/l', { limit: 5, interval: 900 })

@@ -127,21 +127,21 @@ test('a value is stored as a number, JSON or Base64, up to exactly 500,000 bytes
 })
 
 test('a key counts with its escapes in the state, and with its width in the heap', (t) => {
-  // What each adds to the key 'k' with a number: in the state, in the heap, and in that of 0.3.0.
+  // What each adds to the key 'k' with a number: in the state, and in the heap.
   const rows: [Stored, expiresAt: number, ...bytes: number[]][] = [
-    [1, Infinity, 0, 0, 0],
-    [1, 5, 0, 32, 140],
-    ['abc', Infinity, 3, 19, 3],
-    ['""\\', Infinity, 8, 19, 3],
-    ['é\0', Infinity, 10, 18, 2],
-    ['€a', Infinity, 6, 20, 4],
-    [[1, 1], Infinity, 16, 144, 144],
-    [Array.from({ length: 14 }, () => 1), Infinity, 112, 160, 160],
+    [1, Infinity, 0, 0],
+    [1, 5, 0, 32],
+    ['abc', Infinity, 3, 19],
+    ['""\\', Infinity, 8, 19],
+    ['é\0', Infinity, 10, 18],
+    ['€a', Infinity, 6, 20],
+    [[1, 1], Infinity, 16, 144],
+    [Array.from({ length: 14 }, () => 1), Infinity, 112, 160],
   ]
   for (const [value, expiresAt, ...bytes] of rows) {
     const table = new KeyTable()
     table.load('k', value, expiresAt, 'v')
-    t.deepEqual([table.bytes - 41, table.heapBytes - 129, table.oldHeapBytes - 221], bytes)
+    t.deepEqual([table.bytes - 41, table.heapBytes - 129], bytes)
   }
   const table = new KeyTable()
   const take: Command = { kind: 'take', key: 'k', count: 1, limit: 1, intervalMs: 1 }

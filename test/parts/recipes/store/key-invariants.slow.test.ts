@@ -24,7 +24,6 @@ const CLEAR: Command = { kind: 'clear', key: '' }
 const DAMAGES: [message: RegExp, damage: (table: KeyTable) => unknown, ...commands: Command[]][] = [
   [/bytes of a table/, (table) => (table.bytes -= 50)],
   [/heap of a table/, (table) => (table.heapBytes -= 300)],
-  [/less heap in 0.3.0/, (table) => (table.oldHeapBytes -= 500)],
   [/empty table/, (table) => (table.bytes += 1), CLEAR],
   [/more expiries than keys/, ({ rows }) => rows.delete('b'), CLEAR],
   [/no expired key/, ({ rows }) => rows.delete('a')],

@@ -383,7 +383,7 @@ for (const appMib of [0.2, 2.4, 4, 6]) {
       const state = limitHeap(session, 8 * MIB).scope.core.localState
       state.measureHeap = (report) => report(heapBudget.usedBytes + appMib * MIB)
       const before = heapBudget.usedBytes
-      // In 0.3.0, the stores divided capacity for so many of these keys.
+      // The pool has room for so many of these keys, each with its margin.
       const keysInPool = (0.6 * state.heapRoomBytes) / 334
       const stores: Store[] = []
       for (const [at, share] of [2 / 3, 2 / 9, 2 / 27, 1 / 16, 1 / 16, 0].entries()) {
@@ -398,26 +398,4 @@ for (const appMib of [0.2, 2.4, 4, 6]) {
       for (const store of stores) await store.set('stranger-1', 'x'.repeat(110))
     },
   )
-}
-
-for (const kind of ['replica', 'client'] as const) {
-  test.serial(`a cache at a ${kind} has the limit of 0.3.0 while such a member runs`, async (t) => {
-    const { world, session } = await start(t, kind)
-    const cache = new Store(session, '/cache', { evict: true, ttl: 3_600_000 })
-    let count = 0
-    const sizeBeside = async (value: number): Promise<number> => {
-      for (const { view } of insideOf(world).replicas.values())
-        Object.defineProperty(view, 'oldestProtocol', { value, configurable: true })
-      await world.advance(session.timeout)
-      await flood(() => cache.set(`key-${10_000 + count++}`, 1), 8000)
-      return cache.size
-    }
-    // In 0.3.0 such a key takes 369 bytes, and one store gets two fifths of the heap, and its last
-    // batch.
-    const fitting = (0.4 * 2 * MIB) / 369
-    const isOldSize = (size: number): boolean => size > 0.9 * fitting && size <= fitting + 200
-    t.true(isOldSize(await sizeBeside(9)), `${cache.size} keys`)
-    t.true((await sizeBeside(10)) > 2 * fitting, `${cache.size} keys`)
-    t.true(isOldSize(await sizeBeside(9)), `${cache.size} keys`)
-  })
 }

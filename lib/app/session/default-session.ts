@@ -1,6 +1,6 @@
 /**
- * The types by which a recipe accepts every kind of session. docs/internals/package.md has the
- * reasons.
+ * The one way in which the types of recipes may name `Session`. Their code must work with every
+ * kind of session, so it knows only `Coordinator`.
  */
 import type { Session } from './session.js'
 
