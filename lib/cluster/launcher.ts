@@ -6,8 +6,11 @@ import cluster from 'node:cluster'
 import type { Worker } from 'node:cluster'
 import { randomUUID } from 'node:crypto'
 import { existsSync } from 'node:fs'
+import { createRequire } from 'node:module'
 import { join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { PROTOCOL_RANGE, releaseErrorOf } from '../core/protocol/upgrade.js'
+import type { ProtocolRange } from '../core/protocol/upgrade.js'
 import { WORKER_VARIABLE } from '../shell/directory/memory-use.js'
 import { ownFile } from '../shell/thread/own-file.js'
 import { ClusterProcess } from './cluster-process.js'
@@ -27,7 +30,7 @@ import type { ProcessEvents, WorkerProcess } from './supervisor/machine.js'
  * unsettled writes.
  */
 const DRAIN_SHARE = 0.7
-/** Primaries of earlier releases look for the file at this place in the package. */
+/** The primaries of all releases look for the file at this place in the package. */
 const PRELOAD = 'cluster/worker.bundle.cjs'
 
 export class Launcher {
@@ -46,6 +49,11 @@ export class Launcher {
   pin(reports: readonly Report[]): void {
     this.pinned = new PinnedDirectories(this.program, reports)
     this.#formerData.pin()
+  }
+
+  /** @throws ZooKeeperError `INCOMPATIBLE_RELEASE` if a new process could not work with this one. */
+  checkProgram(): void {
+    preloadFor(mainPathOf(this.program))
   }
 
   launch(number: number, events: ProcessEvents): WorkerProcess {
@@ -68,7 +76,11 @@ export class Launcher {
       events.onExit(death)
     }
     const exec = mainPathOf(this.program)
-    const service = { sockets: heldSocketPaths(), data: this.#formerData.guardOf(tracked) }
+    const service = {
+      protocol: PROTOCOL_RANGE,
+      sockets: heldSocketPaths(),
+      data: this.#formerData.guardOf(tracked),
+    }
     const worker = this.#fork(number, exec, service)
     trackHandoffs(worker.process, events)
     return new ClusterProcess(worker, realPathOf(exec), { ...events, onReport, onExit })
@@ -129,9 +141,23 @@ function mainPathOf({ exec, cwd, isRelative }: Program): string {
  * Returns the file that a worker loads before its program, from the program's own installation of
  * this package if it has one. The primary's installation may be deleted with an old release, and
  * each later thread and child process of a worker loads the file again.
+ *
+ * @throws ZooKeeperError `INCOMPATIBLE_RELEASE` if that installation shares no protocol version
+ *   with this one.
  */
 function preloadFor(exec: string): string {
-  return (
-    installedFileOf(exec, PRELOAD) ?? fileURLToPath(ownFile('./worker.bundle.cjs', import.meta.url))
-  )
+  const installed = installedFileOf(exec, PRELOAD)
+  if (installed === undefined) return fileURLToPath(ownFile('./worker.bundle.cjs', import.meta.url))
+  const error = releaseErrorOf(`the program ${realPathOf(exec)}`, protocolOf(installed))
+  if (error !== undefined) throw error
+  return installed
+}
+
+/** Outside of a worker, a preload only has its exports. */
+function protocolOf(preload: string): ProtocolRange | undefined {
+  const load = createRequire(preload)
+  const { protocol } = load(preload) as { readonly protocol?: ProtocolRange }
+  // A deployment may replace the file.
+  Reflect.deleteProperty(load.cache, preload)
+  return protocol
 }

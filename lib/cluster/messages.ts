@@ -1,21 +1,21 @@
 /**
  * The orders of the primary and the heartbeats of its workers. Node emits a message with such a
  * `cmd` as `internalMessage`, so the program's listeners do not get it. The two sides may be of
- * different releases, and each ignores what it does not know.
+ * different releases that share a protocol version, and each ignores what it does not know.
  */
 import type { RunningWork } from '../app/session/lifecycle/supervision.js'
+import type { ProtocolRange } from '../core/protocol/upgrade.js'
 
 export const COMMAND = 'NODE_VIVARIUM'
 export const HEARTBEAT_MS = 1000
 
-/**
- * The variable that has a `ServiceState` as JSON. With the prefix `VIVARIUM_`, older workers would
- * warn of an unknown variable.
- */
+/** The variable that has a `ServiceState` as JSON. */
 export const SERVICE_VARIABLE = 'NODE_VIVARIUM_SERVICE'
 
 /** What a new process must know before its program runs. */
 export interface ServiceState {
+  /** The protocol versions of the primary. */
+  readonly protocol: ProtocolRange
   /** The files of the Unix sockets on which other workers listen. */
   readonly sockets: readonly string[]
   readonly data: DataGuard
@@ -40,7 +40,6 @@ export type Order =
   /** That time is over. */
   | { readonly act: 'endDrain' }
 
-/** Workers up to 0.6.0 send none, and know only the orders `closing` and `ping`. */
 export interface Heartbeat {
   readonly residentBytes?: number | undefined
   /** The longest recent delay of the event loop. */

@@ -42,27 +42,24 @@ export interface Report {
   readonly failure?: string | undefined
   /**
    * True if the program has called `ready`. A process can serve without that call: see
-   * `SupervisedProcess.serves`. The name stays, because other versions send and read it.
+   * `SupervisedProcess.serves`.
    */
   readonly serves?: boolean | undefined
   /** The number of shared servers whose `listen` was called before `ready`. */
   readonly listensBeforeReady?: number | undefined
   /** True once the program has background work, such as a queue's worker, and its loop has run. */
   readonly takesJobs?: boolean | undefined
-  /** The names of its consumers, schedules, singletons and shards. Workers up to 0.8.0 lack it. */
+  /** The names of its consumers, schedules, singletons and shards. */
   readonly work?: readonly string[] | undefined
   /** The state of its client's session, if it has one and no replica. */
   readonly clientState?: string | undefined
-  /** The data that the program has opened, in that order. Workers up to 0.7.0 report none. */
+  /** The data that the program has opened, in that order. */
   readonly data?: readonly OpenedData[] | undefined
   /** Why the process has refused to found an ensemble. */
   readonly objection?: string | undefined
-  /** The data directories that the program has joined. Workers of 0.5.0 report none. */
+  /** The data directories that the program has joined. */
   readonly directories?: readonly string[] | undefined
-  /**
-   * True once the worker has got the order `ping`. Workers of 0.5.0 ignore that, and lack this
-   * field.
-   */
+  /** True once the worker has got the order `ping`. */
   readonly isPinged?: boolean | undefined
   /** True once a shutdown has finished the requests that were running. */
   readonly haveRequestsEnded?: boolean | undefined

@@ -135,12 +135,15 @@ export class Workers {
    * @throws ZooKeeperError `WORKER_FAILED` if a new process died three times in a row (with
    *   `overlap`: once) or was not ready within `readyTimeout`, or if the workers were closed. The
    *   other workers continue unchanged.
+   * @throws ZooKeeperError `INCOMPATIBLE_RELEASE` if the program's installation of Vivarium cannot
+   *   work with that of this process. No worker is stopped.
    * @throws `signal.reason` if the signal is aborted.
    */
   async restart(options: RestartOptions = {}): Promise<void> {
     checkOptions(options, { signal: true })
     const { signal } = options
     checkSignal(signal)
+    this.#launcher.checkProgram()
     const warning = this.#oldReleaseWarning()
     if (warning !== undefined) warn(warning)
     await this.#supervisor.restart(signal)

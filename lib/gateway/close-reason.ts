@@ -29,6 +29,8 @@ export type CloseReason =
   /** Another connection has the session now. */
   | 'SESSION_MOVED'
   | 'REPLICA_FAILED'
+  /** Vivarium's client, of a release that shares no protocol version with this one. */
+  | 'INCOMPATIBLE_RELEASE'
   | 'UNKNOWN_REQUEST'
   | 'AUTH_FAILED'
   /** A request came before the client had proved an identity, and `requiredAuth` demands one. */

@@ -15,9 +15,12 @@ import { QUOTA_EXEMPT } from '../core/protocol/acl.js'
 import type { Identity } from '../core/protocol/acl.js'
 import { ERRNO } from '../core/protocol/error-code.js'
 import type { RequestBody } from '../core/protocol/request.js'
+import { olderReleaseMessage, PROTOCOL_RANGE, releaseErrorOf } from '../core/protocol/upgrade.js'
+import type { ProtocolRange } from '../core/protocol/upgrade.js'
 import type { WatchEvent } from '../core/protocol/watch-event.js'
 import type { Zxid } from '../core/protocol/zxid.js'
 import { authenticate, shownIdentity } from '../app/api/auth.js'
+import { warnOnce } from '../app/api/warning.js'
 import type { RemoteSession } from '../app/view/gateway-port.js'
 import { wallMs } from '../shell/time/real-time.js'
 import type { CloseReason } from './close-reason.js'
@@ -25,14 +28,15 @@ import { NO_REQUEST, shortNameOf } from './counters.js'
 import type { Counters, LastRequest } from './counters.js'
 import { DigestMd5Login } from './digest-md5.js'
 import type { LoginStep } from './digest-md5.js'
-import { isReceipt, LEASE_PATH, NO_STAT } from '../shell/jute/extensions.js'
-import { JuteError } from '../shell/jute/jute-error.js'
 import {
-  divideIntoPages,
-  isRewrite,
-  LARGE_MESSAGES_PATH,
-  rewriteBytesMax,
-} from '../shell/jute/large-messages.js'
+  decodeHello,
+  encodeHello,
+  isReceipt,
+  LEASE_PATH,
+  NO_STAT,
+} from '../shell/jute/extensions.js'
+import { JuteError } from '../shell/jute/jute-error.js'
+import { divideIntoPages, isRewrite, rewriteBytesMax } from '../shell/jute/large-messages.js'
 import type { PagedAnswer } from '../shell/jute/large-messages.js'
 import { WIRE_ERROR, XID } from '../shell/jute/opcodes.js'
 import { writeNotification, writeReply } from '../shell/jute/replies.js'
@@ -56,6 +60,7 @@ import type { WriteRequest } from './writes.js'
 
 /** The connection, as the request processor uses it. No method throws. */
 export interface Link {
+  readonly remoteAddress: string
   /** The identities that the connection itself proves. */
   readonly identities: readonly Identity[]
   readonly counters: Counters
@@ -111,11 +116,8 @@ export class RequestProcessor {
   #outstandingBytes = 0
   #isClosing = false
   #isReconfiguring = false
-  /**
-   * True once the client has turned on the extension for large messages
-   * (shell/jute/large-messages.ts).
-   */
-  #hasLargeMessages = false
+  /** True after the client's hello, which turns on the extensions (shell/jute/extensions.ts). */
+  #hasExtensions = false
   /** The SASL login in progress. */
   #saslLogin: DigestMd5Login | undefined
   #last: LastRequest = NO_REQUEST
@@ -230,9 +232,19 @@ export class RequestProcessor {
         `a request of kind ${request.kind}`,
       )
     }
-    if (pending.xid === XID.lease && request.kind === 'getData' && request.path === LEASE_PATH) {
-      this.#begin(pending)
-      return this.#answer(pending, this.#link.gateway.sessions.lastZxid, leaseOf(session))
+    if (request.kind === 'getData') {
+      const range = decodeHello(request.path)
+      if (range !== undefined) return this.#hello(session, pending, range)
+      // Every client of ours asks for its lease before it sends a request of its program. One that
+      // has sent no hello knows none, and takes only this error as final.
+      if (request.path === LEASE_PATH && !this.#hasExtensions) {
+        const answer = refusal(WIRE_ERROR.SESSION_CLOSED_REQUIRE_SASL_AUTH)
+        return this.#refuseRelease(session, pending, answer, olderReleaseMessage(this.#client))
+      }
+      if (request.path === LEASE_PATH && pending.xid === XID.lease) {
+        this.#begin(pending)
+        return this.#answer(pending, this.#link.gateway.sessions.lastZxid, leaseOf(session))
+      }
     }
     switch (request.kind) {
       case 'create':
@@ -365,16 +377,26 @@ export class RequestProcessor {
       case 'setWatches2':
         return watch(session, request, zxid, (event) => this.notify(event))
       default:
-        return request.kind === 'getData' && request.path === LARGE_MESSAGES_PATH
-          ? this.#allowLargeMessages()
-          : evaluate(session, request, this.#hasLargeMessages)
+        return evaluate(session, request, this.#hasExtensions)
     }
   }
 
-  #allowLargeMessages(): Answer {
-    this.#hasLargeMessages = true
+  /** The answer has the gateway's versions in any case, so that a refused client can tell why. */
+  #hello(session: RemoteSession, pending: Pending, range: ProtocolRange): void {
+    const error = releaseErrorOf(this.#client, range)
+    if (error !== undefined) return this.#refuseRelease(session, pending, HELLO, error.message)
+    this.#hasExtensions = true
     this.#link.acceptFrames(rewriteBytesMax(this.#link.gateway.options.frameBytesMax))
-    return { err: 0, body: { kind: 'getData', data: undefined, stat: NO_STAT } }
+    this.#read(session, pending, () => HELLO)
+  }
+
+  #refuseRelease(session: RemoteSession, pending: Pending, answer: Answer, message: string): void {
+    warnOnce(`the gateway refuses a client: ${message}`, 'the gateway refuses a release')
+    this.#refuseAndClose(session, pending, answer, 'INCOMPATIBLE_RELEASE', message)
+  }
+
+  get #client(): string {
+    return `the process at ${this.#link.remoteAddress}`
   }
 
   /**
@@ -447,7 +469,7 @@ export class RequestProcessor {
     this.#last = { operation: shortNameOf(kind), xid, zxid, at: wallMs(), latencyMs }
     this.#link.counters.answered(latencyMs)
     this.#link.gateway.counters.answered(latencyMs)
-    const paged = this.#hasLargeMessages && body !== undefined ? divideIntoPages(body) : undefined
+    const paged = this.#hasExtensions && body !== undefined ? divideIntoPages(body) : undefined
     if (paged !== undefined) this.#link.writePages(paged)
     this.#link.write(
       (writer) => writeReply(writer, { xid, zxid, err }, paged?.body ?? body),
@@ -492,6 +514,11 @@ export class RequestProcessor {
 function hasSetReceipt({ applied }: Pending): boolean {
   const first = applied?.kind === 'multi' ? applied.operations[0] : undefined
   return first?.kind === 'setData' && isReceipt(first.path)
+}
+
+const HELLO: Answer = {
+  err: 0,
+  body: { kind: 'getData', data: Buffer.from(encodeHello(PROTOCOL_RANGE)), stat: NO_STAT },
 }
 
 /** The zxid in an answer that does not depend on the znodes, such as the answer to `auth`. */

@@ -6,6 +6,7 @@ import { channel } from 'node:diagnostics_channel'
 import { join } from '../app/join/join.js'
 import { checkElectionTimeout } from '../app/join/join-options.js'
 import type { Coordinator } from '../app/session/coordinator.js'
+import { checkSupervisor } from '../app/session/lifecycle/supervision.js'
 import { addOpenSession } from '../app/session/open-sessions.js'
 import type { ClientCore } from '../client/session/client-core.js'
 import { SharedKeys } from '../recipes/store/shared-keys.js'
@@ -56,6 +57,7 @@ export async function start(
 async function sessionOf(deployment: Deployment): Promise<Coordinator> {
   if (deployment.kind === 'session') return deployment.session
   if (deployment.kind === 'client') {
+    checkSupervisor()
     const { connect } = await import('../client/index.js')
     const session = await connect(deployment.servers, deployment.options)
     addOpenSession(session)

@@ -36,11 +36,8 @@ function askAll(request: ChangeRequest, flags: Flags, output: Output): Promise<E
       const message = `vivarium start runs ${primaries.length} times with the directory ${directoryOf(flags)}, and scale cannot choose one. Pass a --name that only one of them has: vivarium workers lists the names`
       throw new Failure(EXIT.refused, 'FAILED', message)
     }
-    // A primary that cannot list its workers would ignore the flag, and cut the jobs off.
-    if (drainMs !== undefined) await Promise.all(primaries.map((primary) => primary.list()))
     for (const primary of primaries) {
-      const { result, error } = await primary.ask({ ...request, drainMs })
-      if (error !== undefined) throw new Failure(EXIT.refused, error.code, error.message)
+      const result = await primary.change({ ...request, drainMs })
       if (result === undefined) continue
       if (request.command === 'reload')
         otherReleaseWarnings(result.program).forEach((text) => output.note(text))

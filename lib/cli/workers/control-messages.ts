@@ -1,9 +1,12 @@
 /**
  * The messages on the control socket, one JSON value per line. A primary outlives deployments, so
- * the two sides may be of different releases, and each ignores fields that it does not know.
+ * the two sides may be of different releases. Each message has the protocol versions of its sender.
+ * If the sides share one, each ignores fields that it does not know.
  */
 import type { Socket } from 'node:net'
 import type { WorkerHealth } from '../../cluster/supervisor/health.js'
+import { PROTOCOL_RANGE } from '../../core/protocol/upgrade.js'
+import type { ProtocolRange } from '../../core/protocol/upgrade.js'
 
 const LINE_UNITS_MAX = 2 ** 24
 
@@ -12,14 +15,13 @@ export type ChangeRequest = { readonly drainMs?: number | undefined } & (
   | { readonly command: 'scale'; readonly workers: number }
 )
 
-/** A primary of 0.6.0 answers `workers` with an error, and ignores `drainMs`. */
 export type ControlRequest = ChangeRequest | { readonly command: 'workers' }
 
 export interface Listing {
   readonly name: string
   readonly workers: readonly WorkerHealth[]
   /** True until all workers have started. */
-  readonly isStarting?: boolean | undefined
+  readonly isStarting: boolean
   /** Why the next reload is at risk. */
   readonly warning?: string | undefined
 }
@@ -37,17 +39,19 @@ export interface ControlReply {
   readonly error?: { readonly code: string; readonly message: string }
 }
 
+export type Received<Message> = Message & { readonly protocol?: ProtocolRange }
+
 export function send(socket: Socket, message: ControlRequest | ControlReply): void {
-  if (socket.writable) socket.write(`${JSON.stringify(message)}\n`)
+  if (socket.writable) socket.write(`${JSON.stringify({ ...message, protocol: PROTOCOL_RANGE })}\n`)
 }
 
 /** Yields the messages of a socket. Leaving the loop destroys the socket. */
-export async function* messagesOf<Message>(socket: Socket): AsyncGenerator<Message> {
+export async function* messagesOf<Message>(socket: Socket): AsyncGenerator<Received<Message>> {
   let rest = ''
   for await (const chunk of socket.setEncoding('utf8') as AsyncIterable<string>) {
     const lines = (rest + chunk).split('\n')
     rest = lines.pop() ?? ''
     if (rest.length > LINE_UNITS_MAX) throw new Error('a message is too long')
-    for (const line of lines) yield JSON.parse(line) as Message
+    for (const line of lines) yield JSON.parse(line) as Received<Message>
   }
 }

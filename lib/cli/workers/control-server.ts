@@ -8,6 +8,8 @@ import type { ControlSocket } from '../../cluster/control-socket.js'
 import type { Workers } from '../../cluster/index.js'
 import { realPathOf } from '../../cluster/release-links.js'
 import { reasonOf } from '../../core/base/kind.js'
+import { releaseErrorOf } from '../../core/protocol/upgrade.js'
+import type { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { EXIT, Failure, failureOf, usageFailure } from '../failure.js'
 import type { Output } from '../output.js'
 import { messagesOf, send } from './control-messages.js'
@@ -68,12 +70,20 @@ export async function serveControl(
 async function answer(socket: Socket, service: Service, output: Output): Promise<void> {
   try {
     for await (const request of messagesOf<ControlRequest>(socket)) {
-      if (request.command !== 'workers') await carryOut(request, socket, service, output)
+      const refusal = releaseErrorOf('this command', request.protocol)
+      if (refusal !== undefined) refuse(request, socket, refusal)
+      else if (request.command !== 'workers') await carryOut(request, socket, service, output)
       else send(socket, { listing: listingOf(service) })
     }
   } catch (error) {
     output.note(`the connection of a reload or scale has ended: ${reasonOf(error)}`)
   }
+}
+
+function refuse(request: ControlRequest, socket: Socket, { code, message }: ZooKeeperError): void {
+  // A command that expects a listing may show only the notes.
+  if (request.command === 'workers') send(socket, { note: message })
+  send(socket, { error: { code, message } })
 }
 
 function listingOf({ name, workers: { supervisor } }: Service): Listing {

@@ -65,7 +65,6 @@ function textOf(rows: readonly Row[]): string {
 function offerLines(rows: readonly Row[]): string[] {
   const numbers = new Map<string, Set<number>>()
   for (const { name, worker, offers } of rows) {
-    if (offers === undefined) continue
     const text = `of ${name}: ${offers.join(', ') || 'no port and no background work'}`
     numbers.set(text, (numbers.get(text) ?? new Set<number>()).add(worker))
   }

@@ -5,20 +5,16 @@
  */
 import { Fifo } from '../../core/base/fifo.js'
 import { DATA_BYTES_MAX } from '../../core/base/limits.js'
+import { PROTOCOL_RANGE, releaseErrorOf } from '../../core/protocol/upgrade.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { microtask } from '../../app/api/microtask.js'
 import type { Clock, TimerHandle } from '../../app/session/lifecycle/port.js'
 import { decodeConnectResponse, encodeConnectRequest } from '../../shell/jute/connect.js'
 import type { ConnectRequest, ConnectResponse } from '../../shell/jute/connect.js'
-import { LEASE_PATH } from '../../shell/jute/extensions.js'
+import { decodeHello, encodeHello, LEASE_PATH } from '../../shell/jute/extensions.js'
 import { FrameSplitter } from '../../shell/jute/frames.js'
 import { JuteError } from '../../shell/jute/jute-error.js'
-import {
-  isRewrite,
-  LARGE_MESSAGES_PATH,
-  ReceivedPages,
-  rewriteBytesMax,
-} from '../../shell/jute/large-messages.js'
+import { isRewrite, ReceivedPages, rewriteBytesMax } from '../../shell/jute/large-messages.js'
 import { hexOfLong } from '../../shell/jute/long.js'
 import { WIRE_ERROR, XID } from '../../shell/jute/opcodes.js'
 import { decodeNotification, decodeReply, decodeReplyHeader } from '../../shell/jute/replies.js'
@@ -96,7 +92,11 @@ const PING: Sendable = { kind: 'ping' }
 /** The requests whose answers can have any size. */
 const LONG_READS: ReadonlySet<string> = new Set(['multiRead', 'getChildren2', 'getEphemerals'])
 
-/** A request for the lease that overtakes others. Not every gateway supports it. */
+const HELLO: Sendable = { kind: 'getData', path: encodeHello(PROTOCOL_RANGE), watch: false }
+/** Apache ZooKeeper treats the empty path as the root, and every gateway answers `NO_NODE`. */
+const EMPTY_PATH: Sendable = { kind: 'exists', path: '', watch: false }
+
+/** A request for the lease that overtakes others. */
 export const URGENT_LEASE: Sendable = { kind: 'getData', path: LEASE_PATH, watch: false }
 
 export const IGNORE: Receiver = () => undefined
@@ -125,10 +125,7 @@ export class Connection implements ChannelListener {
   #isOverdue: boolean = false
   #isFlushScheduled: boolean = false
   #isEnded: boolean = false
-  /**
-   * True once the server has agreed to the extension for large messages
-   * (shell/jute/large-messages.ts).
-   */
+  /** True once a gateway has answered the hello (shell/jute/large-messages.ts). */
   #hasLargeMessages: boolean = false
   /** The pages that have come for the next answer. */
   #pages: ReceivedPages | undefined
@@ -187,10 +184,22 @@ export class Connection implements ChannelListener {
     return bytes
   }
 
-  /** Turns on the gateway's extension for long listings and large writes, if the server has it. */
-  askForLargeMessages(): void {
-    this.send({ kind: 'getData', path: LARGE_MESSAGES_PATH, watch: false }, (reply) => {
-      this.#hasLargeMessages = reply?.err === 0
+  /**
+   * Exchanges protocol versions with a gateway, which also turns on its extensions.
+   *
+   * @param then Gets the refusal of a gateway that shares no version with this client. It is not
+   *   called if the connection ends first.
+   */
+  sayHello(then: (refusal: ZooKeeperError | undefined) => void): void {
+    const gateway = `the gateway at ${this.#options.target.name}`
+    this.send(HELLO, (reply) => {
+      if (reply?.body?.kind !== 'getData') return
+      this.#hasLargeMessages = true
+      then(releaseErrorOf(gateway, decodeHello(Buffer.from(reply.body.data ?? []).toString())))
+    })
+    this.send(EMPTY_PATH, (reply) => {
+      if (reply === undefined || this.#hasLargeMessages) return
+      then(reply.err === WIRE_ERROR.NO_NODE ? releaseErrorOf(gateway, undefined) : undefined)
     })
   }
 

@@ -4,6 +4,7 @@
  * is closed. It never retries a caller's request: session/pipeline.ts does that.
  */
 import { assert } from '../../core/base/assert.js'
+import type { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import type { Moment } from '../../app/api/lease.js'
 import { Log } from '../../app/api/log.js'
 import { sessionName } from '../../app/api/session-name.js'
@@ -67,9 +68,10 @@ export interface LinkListener {
   onDisconnected(reason: ClientError): void
   /**
    * The last call. `onDisconnected` does not precede it if the server has told the reason on an
-   * open connection. `refused`: a server has refused the credentials or the watches.
+   * open connection. `refused`: a server has refused the credentials or the watches. The error is a
+   * ZooKeeperError only for a gateway of a release with which this client cannot work.
    */
-  onEnd(why: 'expired' | 'refused', error: ClientError): void
+  onEnd(why: 'expired' | 'refused', error: ClientError | ZooKeeperError): void
   /** Events about changes during a reconnection come before `onConnected`. */
   onEvent(event: Notification): void
   /**
@@ -135,7 +137,7 @@ export class Link {
    * all watches.
    */
   #watchedZxid: Long = 0
-  /** `open`: the server has confirmed the session, but not yet all credentials and watches. */
+  /** `open`: the server has confirmed the session, but not yet the hello, credentials and watches. */
   #phase: 'seeking' | 'open' | 'connected' | 'ended' = 'seeking'
   #connectedMono: number = 0
   #lastError: ClientError | undefined
@@ -342,17 +344,24 @@ export class Link {
     if (isNew || isShorter) this.#timeoutMs = session.timeoutMs
     this.#phase = 'open'
     this.#clearExpiry()
+    // Counts the hello too.
     let awaited = 1
-    const onAnswer: Receiver = (reply) => {
+    const onAccepted = (): void => {
       awaited -= 1
-      if (awaited === 0 && reply !== undefined && this.#phase === 'open') this.#onReady()
+      if (awaited === 0 && this.#phase === 'open') this.#onReady()
     }
     const send = (request: Sendable): void => {
       awaited += 1
-      connection.send(request, onAnswer)
+      connection.send(request, (reply) => reply && onAccepted())
     }
     this.#credentials.sendAll(connection, send)
     if (this.#closing !== undefined) return this.#sendClose()
+    connection.sayHello((refusal) => {
+      if (refusal === undefined) onAccepted()
+      // A session that was only opened for this answer need not wait for its expiry.
+      else if (isNew) connection.send({ kind: 'closeSession' }, () => this.#end('refused', refusal))
+      else this.#end('refused', refusal)
+    })
     this.#watches.restore(connection, this.#watchedZxid, send)
     if (this.#listener?.onLease !== undefined) {
       const { timeoutMs } = this
@@ -363,15 +372,12 @@ export class Link {
       const former = isNew ? undefined : this.server
       this.#renewal = new Renewal({ connection, clock, timeoutMs, ephemerals, confirm, onTrouble })
       this.#renewal.start(handshakeAt, former)
-      connection.askForLargeMessages()
     }
     // What a refusal means depends on the kind of the server, which the first renewal finds out.
     this.#watches.sendAdditions()
     // The ping is answered after the first renewal, so the session is `alive` by the time it is
     // reported as connected.
     if (this.#listener?.onLease !== undefined) send({ kind: 'ping' })
-    awaited -= 1
-    if (awaited === 0) this.#onReady()
     if (isShorter) this.#listener?.onShorterTimeout?.()
   }
 
@@ -493,11 +499,11 @@ export class Link {
     this.#expiryTimer = undefined
   }
 
-  #end(why: 'expired' | 'refused', error: ClientError): void {
+  #end(why: 'expired' | 'refused', error: ClientError | ZooKeeperError): void {
     if (log.isEnabled) log.debug('%s is %s (%s)', sessionName(this.#sessionId), why, error.message)
     const listener = this.#listener
     this.#listener = undefined
-    this.#stop(error)
+    this.#stop(error instanceof ClientError ? error : connectionLoss(error.message, error))
     listener?.onEnd(why, error)
   }
 

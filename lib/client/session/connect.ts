@@ -118,6 +118,8 @@ const OPTIONS: OptionSet<ConnectOptions> = {
  *   each round. The optional chroot is a prefix for all paths.
  * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid.
  * @throws ZooKeeperError `AUTH_FAILED` if a server refuses a credential.
+ * @throws ZooKeeperError `INCOMPATIBLE_RELEASE` if a server is a gateway of a release with which
+ *   this one cannot work. A client that meets one later fails with that error.
  * @throws `signal.reason` if the signal is aborted.
  * @example
  * ```ts

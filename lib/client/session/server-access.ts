@@ -71,8 +71,8 @@ export class ServerAccess implements TreeAccess {
   }
 
   /**
-   * If the server refuses so large an answer, as gateways up to 0.4.0 do above 16 MiB, each znode
-   * is listed at a moment of its own, in the given order.
+   * If the answer is too large for one message, each znode is listed at a moment of its own, in the
+   * given order.
    */
   async list(paths: readonly string[]): Promise<Listing[]> {
     const reads = paths.map((path) => op.getChildren(path))

@@ -19,10 +19,8 @@ export interface WorkerHealth {
   /** Since the process became ready. */
   readonly memoryGrowthBytes: number | null
   readonly eventLoopDelayMs: number | null
-  /**
-   * Its ports and sockets, and its queues and other background work. A primary of 0.8.0 lacks it.
-   */
-  readonly offers?: readonly string[]
+  /** Its ports and sockets, and its queues and other background work. */
+  readonly offers: readonly string[]
   /** Why the worker is sick. */
   readonly problem: string | null
 }

@@ -130,7 +130,7 @@ export class Pool {
     if (this.#context.settings.waitsForReady) return []
     const others = this.workers.filter((each) => each.number !== number)
     const { open, work } = overlap.predecessor.process.offers
-    // A process of an older version reports no work, and a queue may be named after the pid.
+    // A queue may be named after the pid, so only the numbers are compared.
     const lacksWork = (offers.report.work?.length ?? Infinity) < work.length
     const all = lacksWork ? union(open, work) : open
     const common = union(openIn(others), ...others.map(({ process }) => process.offers.work))

@@ -191,12 +191,7 @@ export class Replacements {
     const { machine, notify } = this.#context
     const end = machine.now() + HANDOVER_MS
     const closed = (): string[] => without(union(kept, open), openIn(this.#pool.workers))
-    // A process of an older version reports no work.
-    const ended = (): string[] =>
-      without(
-        work,
-        union(...this.#offers.map(({ report }) => report.work ?? (report.inSync ? work : []))),
-      )
+    const ended = (): string[] => without(work, union(...this.#offers.map((each) => each.work)))
     const awaited = (): string | undefined => without(closed(), kept)[0] ?? ended()[0]
     await this.#pool.until(() => (machine.now() < end ? awaited() : undefined), { signal })
     for (const port of closed()) notify('note', `no worker listens on ${port} any more`)

@@ -56,7 +56,7 @@ export class Termination {
       return this.#endDrainAfter(drainMs)
     }
     if (drainMs > 0) {
-      const reason = 'it has an older version of vivarium, or no channel to its primary'
+      const reason = 'it has not started yet, or has no channel to its primary'
       this.#context.notify('note', `--drain-timeout has no effect on ${this.#name}: ${reason}`)
     }
     child.terminate()

@@ -1,7 +1,6 @@
 /**
- * The gateway's extension for long listings and large writes. A client turns it on for its
- * connection by reading `LARGE_MESSAGES_PATH`. Apache ZooKeeper and gateways up to 0.4.0 answer
- * `NO_NODE`.
+ * The gateway's extension for long listings and large writes. A client's hello (extensions.ts)
+ * turns it on for its connection.
  *
  * - The names of a long listing come in *pages*. These frames directly precede the answer, which
  *   then has no names. So a listing is still atomic, keeps its order relative to answers and
@@ -17,8 +16,6 @@ import { JuteReader } from './reader.js'
 import type { ReplyBody } from './replies.js'
 import type { ClientRequest } from './requests.js'
 import { JuteWriter } from './writer.js'
-
-export const LARGE_MESSAGES_PATH = 'vivarium:large-messages'
 
 /** The bytes of a listing for each name, besides its text. */
 export const NAME_LENGTH_BYTES = 4

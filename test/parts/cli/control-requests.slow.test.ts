@@ -1,4 +1,4 @@
-// How `reload`, `scale` and `workers` deal with a primary that is silent, old or still starting.
+// How `reload`, `scale` and `workers` deal with a primary that is silent or still starting.
 import type { Socket } from 'node:net'
 import { PassThrough } from 'node:stream'
 import type { ExecutionContext } from 'ava'
@@ -12,8 +12,6 @@ import { temporaryDirectory } from '../../support.js'
 import { onUnix } from '../../systems.js'
 
 const test = onUnix.serial
-const OLD =
-  'a running vivarium start is of version 0.6.0, which lacks workers, --name and --drain-timeout. A reload does not upgrade it, but a restart of the service does'
 const RESULT = { result: { workers: 1, program: '/p' } }
 
 type Script = (request: ControlRequest) => object | undefined
@@ -39,20 +37,25 @@ async function primaries(t: ExecutionContext, ...scripts: Script[]) {
   return { dir, asked, stage: new Stage(t) }
 }
 
-const old: Script = ({ command }) => (command === 'workers' ? { error: {} } : RESULT)
 const named =
   (name: string, isStarting = false): Script =>
   ({ command }) =>
     command === 'workers' ? { listing: { name, workers: [], isStarting } } : RESULT
 
 test('a silent primary is given up after --timeout, with the risk of a late reload', async (t) => {
-  const { dir, asked, stage } = await primaries(t, () => undefined)
-  for (const [command, risk] of [
-    [listWorkers, ''],
-    [reload, '. If it is suspended, it will still carry out the command'],
+  const listsOnly: Script = (request) =>
+    request.command === 'workers' ? named('a')(request) : undefined
+  const scripts = [() => undefined, () => undefined, listsOnly]
+  let script: Script
+  const { dir, asked, stage } = await primaries(t, (request) => script(request))
+  for (const [command, last, risk] of [
+    [listWorkers, 'workers', ''],
+    [reload, 'workers', ''],
+    [reload, 'reload', '. If it is suspended, it will still carry out the command'],
   ] as const) {
+    script = scripts.shift()!
     stage.begin((output) => command({ dir }, output))
-    await stage.until(() => asked.pop())
+    await stage.until(() => asked.pop() === last)
     await stage.advance(5000)
     t.deepEqual(await stage.output(), [
       `3 CONNECTION_LOSS: vivarium start has not answered within 5000 ms${risk}`,
@@ -60,14 +63,13 @@ test('a silent primary is given up after --timeout, with the risk of a late relo
   }
 })
 
-test('a primary of 0.6.0 gets no flag that it would ignore, and hides no other', async (t) => {
-  const { dir, asked, stage } = await primaries(t, old, named('app'))
-  const deployed = 'deployed /p to 1 worker\n'
+test('a primary that lists nothing is not reloaded, and hides no other', async (t) => {
+  const refusing: Script = () => ({ error: { code: 'FAILED', message: 'no' } })
+  const { dir, asked, stage } = await primaries(t, refusing, named('app'))
   for (const [flags, reloads, ...printed] of [
-    [{}, 2, deployed, deployed, '0'],
-    [{ 'drain-timeout': '1s' }, 0, `1 FAILED: ${OLD}`],
-    [{ name: 'app' }, 1, `vivarium: skips a program: ${OLD}\n`, deployed, '0'],
-    [{ name: 'other' }, 0, `1 FAILED: ${OLD}`],
+    [{}, 0, '1 FAILED: no'],
+    [{ name: 'app' }, 1, 'vivarium: skips a program: no\n', 'deployed /p to 1 worker\n', '0'],
+    [{ name: 'other' }, 0, '1 FAILED: no'],
   ] as const) {
     t.deepEqual(await stage.run((output) => reload({ dir, ...flags }, output)), printed)
     t.is(asked.splice(0).filter((command) => command === 'reload').length, reloads)
@@ -101,7 +103,7 @@ test('a message may arrive in pieces, but not without an end', async (t) => {
   const messages = messagesOf(stream as never)
   const first = messages.next()
   for (const piece of ['[1,', `2]\n${' '.repeat(2 ** 24)}`]) stream.write(piece)
-  t.deepEqual((await first).value, [1, 2])
+  t.deepEqual<unknown, unknown>((await first).value, [1, 2])
   stream.end(' ')
   await t.throwsAsync(messages.next(), { message: 'a message is too long' })
 })

@@ -4,6 +4,8 @@ import type { ExecutionContext } from 'ava'
 import type { ClientCore } from '../../../lib/client/session/client-core.js'
 import { op } from '../../../lib/index.js'
 import type { Session } from '../../../lib/index.js'
+import { PROTOCOL_RANGE } from '../../../lib/core/protocol/upgrade.js'
+import { encodeHello } from '../../../lib/shell/jute/extensions.js'
 import { WIRE_ERROR } from '../../../lib/shell/jute/opcodes.js'
 import { ScriptedServer } from '../link/scripted-server.js'
 import { connectTo, LEASE, outcomes, scripted, statWith } from './scripted.js'
@@ -72,12 +74,12 @@ test("a client's deleteRecursive passes over znodes that are gone, and stops at 
 test('a client knows the limits of its gateway, and keeps them at a server that tells none', async (t) => {
   const { server, client } = await scripted({ maxRequestBytes: 20_000 }, LEASE)
   const [{ origin }, core] = [client, client.scope.core as ClientCore]
-  const facts = () => [origin.stateLimitBytes(), origin.oldestProtocol(), origin.isZooKeeper()]
-  t.deepEqual([facts(), origin.requestBytesMax], [[5000, 7, false], 20_000])
+  const facts = () => [origin.stateLimitBytes(), origin.isZooKeeper()]
+  t.deepEqual([facts(), origin.requestBytesMax], [[5000, false], 20_000])
   t.is(core.dataId, 'ab'.repeat(16))
   server.lease = undefined
   await server.disconnect()
-  t.deepEqual([facts(), core.dataId], [[5000, 7, true], undefined])
+  t.deepEqual([facts(), core.dataId], [[5000, true], undefined])
   outcomes(client.exists('/a'))
   await server.requests(5)
   await server.answer(0)
@@ -87,7 +89,7 @@ test('a client knows the limits of its gateway, and keeps them at a server that 
 test('a refused session names the schemes of its credentials', async (t) => {
   const sasl = WIRE_ERROR.SESSION_CLOSED_REQUIRE_SASL_AUTH
   const both = "credentials with the schemes 'digest', 'x': auth: AUTH_FAILED (-115)"
-  const none = 'no credentials: getData vivarium:lease: SESSION_CLOSED_REQUIRE_SASL_AUTH (-124)'
+  const none = `no credentials: getData ${encodeHello(PROTOCOL_RANGE)}: SESSION_CLOSED_REQUIRE_SASL_AUTH (-124)`
   for (const [auth, err, sent] of [
     [['a:b', { scheme: 'x', auth: 'y' }], AUTH_FAILED, both],
     [[], sasl, none],

@@ -7,8 +7,8 @@ import type { WireStat } from '../../../lib/shell/jute/records.js'
 import { ScriptedServer } from '../link/scripted-server.js'
 
 const FAILOVER = { electionTimeoutMs: 3000, spansMachines: false }
-/** The answer of a gateway with a limit of 5,000 bytes, whose oldest member has protocol 7. */
-export const LEASE: Uint8Array = encodeLease(0, 5000, 7, FAILOVER, 'ab'.repeat(16))
+/** The answer of a gateway with a limit of 5,000 bytes. */
+export const LEASE: Uint8Array = encodeLease(0, 5000, FAILOVER, 'ab'.repeat(16))
 
 export function connectTo(
   server: ScriptedServer,

@@ -18,6 +18,7 @@ import { PinnedDirectories } from '../../../lib/cluster/pinned-directories.js'
 import { namedWorkingDirectory, watchReleaseLink } from '../../../lib/cluster/release-links.js'
 import { canSpare, NO_REPLICA } from '../../../lib/cluster/report.js'
 import { portsOf } from '../../../lib/cluster/shared-ports.js'
+import { PROTOCOL_RANGE } from '../../../lib/core/protocol/upgrade.js'
 import { temporaryDirectory } from '../../support.js'
 import { onUnix } from '../../systems.js'
 
@@ -135,7 +136,7 @@ onUnix.serial('processes get the options, and the calls of Workers take effect',
   t.deepEqual(env, {
     A: 'b',
     NODE_APP_INSTANCE: '1',
-    NODE_VIVARIUM_SERVICE: '{"sockets":[],"data":{"places":[],"unused":[]}}',
+    NODE_VIVARIUM_SERVICE: `{"protocol":[${PROTOCOL_RANGE.join()}],"sockets":[],"data":{"places":[],"unused":[]}}`,
     VIVARIUM_DIR: '/data',
     VIVARIUM_SIZE: '2',
     VIVARIUM_RSS_BYTES_MAX: '16777216',
@@ -181,8 +182,11 @@ onUnix.serial(
       `${dir}/1/data`,
       `${dir}/2/node_modules/vivarium/dist/module/cluster/worker.bundle.cjs`,
     ]
-    for (const path of [data, preload, preload.replace(`${dir}/2`, dir)])
-      mkdirSync(path, { recursive: true })
+    mkdirSync(data, { recursive: true })
+    for (const path of [preload, preload.replace(`${dir}/2`, dir)]) {
+      mkdirSync(dirname(path), { recursive: true })
+      writeFileSync(path, `exports.protocol = [${PROTOCOL_RANGE.join()}]`)
+    }
     symlinkSync('1', cwd)
     const opened = [data]
     const { fake, forks } = fakeForks(t, opened)
@@ -264,8 +268,6 @@ onUnix.serial('a worker may open more or fewer directories than before, but not 
     [true, false],
   )
   t.deepEqual([pin('', undefined).shared, fake.warnings], [undefined, []])
-  pin('', [], undefined)
-  t.regex(fake.warnings.join(), /^the program has an older version/)
 })
 
 onUnix.serial(

@@ -11,10 +11,12 @@ import { replicasToSave } from '../../../lib/app/session/last-saves.js'
 import { Jobs } from '../../../lib/app/session/lifecycle/jobs.js'
 import { supervision } from '../../../lib/app/session/lifecycle/supervision.js'
 import { SHUTDOWN } from '../../../lib/app/shutdown/installed.js'
+import { SERVICE_VARIABLE } from '../../../lib/cluster/messages.js'
 import type { Heartbeat, Order } from '../../../lib/cluster/messages.js'
 import { ready } from '../../../lib/cluster/ready.js'
 import { reportIn, reportOf } from '../../../lib/cluster/report.js'
 import { WorkerHeartbeat } from '../../../lib/cluster/worker-heartbeat.js'
+import { PROTOCOL_RANGE } from '../../../lib/core/protocol/upgrade.js'
 import { fakeServer, request } from '../shutdown/fake-servers.js'
 
 const STATUS = {
@@ -59,7 +61,8 @@ class FakeWorker extends FakeProcess {
   open(kind: 'replica' | 'client', members: object = {}, ofReplica: object = {}) {
     const replica = emitterAs<EventEmitter>({
       status: () => STATUS,
-      metrics: () => ({}),
+      directory: '/a',
+      beginDrain: ignore,
       ...ofReplica,
     })
     const own = {
@@ -70,7 +73,7 @@ class FakeWorker extends FakeProcess {
       close: this.step('close'),
     }
     const session = emitterAs<EventEmitter & typeof own>({ ...own, ...members })
-    channel(`vivarium:${kind}`).publish({ replica, session })
+    channel(`vivarium:${kind}`).publish({ replica, session, data: { place: 'a:2181' } })
     return session
   }
 
@@ -86,13 +89,16 @@ class FakeWorker extends FakeProcess {
 }
 
 /** Loads the preload anew. Its subscriptions end with the test. */
-async function preload(t: ExecutionContext, env: object = {}, query = ''): Promise<FakeWorker> {
+async function preload(t: ExecutionContext, env: object = {}): Promise<FakeWorker> {
   const fake = new FakeWorker(t, { memoryUsage: { rss: () => 50 } })
-  Object.assign(process.env, { VIVARIUM_DRAIN_MS: '1000' }, env)
+  const service = { protocol: PROTOCOL_RANGE, sockets: [], data: { places: [], unused: [] } }
+  const variables = { VIVARIUM_DRAIN_MS: '1000', [SERVICE_VARIABLE]: JSON.stringify(service) }
+  Object.assign(process.env, variables, env)
   replace(t, cluster, 'worker', fake.worker)
   for (const each of [LISTEN, 'vivarium:replica', 'vivarium:client', 'vivarium:ready'].map(channel))
     replace(t, each, 'subscribe', (listener: unknown) => replace(t, each, 'publish', listener))
-  await import(`../../../lib/cluster/worker.js?load=${randomUUID()}${query}`)
+  await import(`../../../lib/cluster/worker.js?load=${randomUUID()}`)
+  supervision()?.hello(PROTOCOL_RANGE)
   return fake
 }
 
@@ -128,6 +134,7 @@ test.serial('a worker reports each change of its newest open session', async (t)
   fake.open('client')
   const client = fake.open('client', { state: 'suspended' })
   t.false(fake.report?.inSync)
+  await fake.advance()
   Object.assign(client, { endReason: 'closed' })
   t.is(await fake.msUntil(() => fake.report?.inSync), 200)
   fake.open('replica')
@@ -219,18 +226,15 @@ test.serial(
   'at SIGTERM a worker finishes jobs, settles writes, saves, and then ends',
   async (t) => {
     const fake = await preload(t)
-    const archived = {
-      metrics: () => ({ archiveFailures: 0 }),
-      saveBeforeExit: fake.step('save', 30),
-      beginDrain: fake.step('drain'),
-    }
+    const archived = { beginDrain: fake.step('drain') }
     const { jobs } = fake.open('replica', { resumes: true, sync: fake.step('sync', 20) }, archived)
     fake.setTimer(jobs.begin({ name: 'short' }), 900, false)
     const other = fake.open('replica', { state: 'suspended' }).jobs
     other.begin({ name: 'not drained', onClose: () => fake.steps.push('cut off') })
     other.onShutdown(() => fake.steps.push('announce'))
     fake.open('client')
-    replicasToSave().add({ saveBeforeExit: fake.step('late save', 40) as never })
+    for (const save of [fake.step('save', 30), fake.step('late save', 40)])
+      replicasToSave().add({ saveBeforeExit: save as never })
     for (const event of ['uncaughtException', 'unhandledRejection'])
       process.on(event, () => t.fail())
     fake.emit('SIGTERM')
@@ -258,7 +262,7 @@ for (const [end, ms] of [
   ['the primary', 1000],
 ] as const)
   test.serial(`the timeout of a worker begins when its drain ends with ${end}`, async (t) => {
-    const fake = await preload(t, {}, '&drainMs=400')
+    const fake = await preload(t, { VIVARIUM_DRAIN_MS: '400' })
     fake.open('client', { resumes: true, close: () => NEVER }).jobs.begin({ name: 'long' })
     fake.order({ act: 'endDrain' })
     fake.order({ act: 'drain', drainMs: 3000 })
@@ -312,7 +316,7 @@ test.serial(
       const startEarly = (_: unknown, keepsPorts: boolean) => calls.push(`early ${keepsPorts}`)
       replace(t, globalThis, SHUTDOWN, { startEarly, requestsEnded: Promise.resolve() })
       program(fake.worker)
-      fake.order({ act: 'closing' } as Order)
+      fake.order({ act: 'closing', keepsPorts: false })
       await fake.advance()
       t.deepEqual([calls.join(), fake.report?.haveRequestsEnded, fake.exits], [expected, true, []])
     }

@@ -1,15 +1,10 @@
 /** A worker loads its program as Node does without `startWorkers`. */
-import cluster from 'node:cluster'
-import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import test from 'ava'
 import { startWorkers } from '../../../lib/cluster/index.js'
 import type { WorkersOptions } from '../../../lib/cluster/index.js'
-import { reportIn } from '../../../lib/cluster/report.js'
-import { eventually, rootPath, temporaryDirectory } from '../../support.js'
-import { writeProgram } from './support.js'
+import { rootPath, temporaryDirectory } from '../../support.js'
 
 /** A compiler for a language whose programs say `start`. */
 const HOOK = `require.extensions['.ts'] = (module, file) => {
@@ -34,23 +29,3 @@ for (const [way, optionsOf] of Object.entries(WAYS)) {
     t.like(workers.status(), [{ state: 'ready', failures: 0 }])
   })
 }
-
-test.serial('a primary process of 0.2.0 gets the reports of an upgraded worker', async (t) => {
-  const dir = temporaryDirectory(t)
-  const preload = `${pathToFileURL(rootPath('dist/module/cluster/worker.js')).href}?drainMs=7`
-  const endless = `const { singleton } = await import('${pathToFileURL(rootPath('dist/module/recipes.js')).href}')
-    await singleton(zk, 'job', () => new Promise(() => process.send('begun')))`
-  const exec = writeProgram(dir, endless, true)
-  cluster.setupPrimary({ exec, execArgv: ['--import', preload], silent: true })
-  const worker = cluster.fork({ VIVARIUM_DIR: join(dir, 'data'), VIVARIUM_SIZE: '1' })
-  t.teardown(() => void worker.process.kill('SIGKILL'))
-  const said: unknown[] = []
-  let stderr = ''
-  worker.on('message', (message: unknown) => void said.push(message))
-  worker.process.stderr?.on('data', (chunk: Buffer) => (stderr += chunk.toString()))
-  await eventually('the job runs', () => said.includes('begun'))
-  t.true(said.some((message) => reportIn(message)?.inSync))
-  worker.process.kill('SIGTERM')
-  await once(worker.process, 'close')
-  t.regex(stderr, /unfinished jobs, 7 ms after SIGTERM/)
-})

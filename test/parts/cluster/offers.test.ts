@@ -193,12 +193,6 @@ test.serial('after ready(), a reload names a lost queue without waiting for it',
   t.deepEqual(site.notices, [`note: no worker runs ${MAILS} any more`])
 })
 
-test.serial('a rollback to a version that reports no work loses no queue', async (t) => {
-  const site = await started(t, working(MAILS))
-  site.program = (child) => child.say({ takesJobs: true })
-  t.deepEqual([await reload(site), site.notices], [500, []])
-})
-
 test.serial('with --strict-ports, a release may move to another port', async (t) => {
   const site = await started(t, listening('port 80'), STRICT)
   site.program = listening('port 81')

@@ -334,7 +334,7 @@ test.serial('the latest pending call sets the time for jobs, which needs a chann
   )
   t.regex(
     site.notices.join(),
-    /note: --drain-timeout has no effect on process 2 of worker 2: it has an older/,
+    /note: --drain-timeout has no effect on process 2 of worker 2: it has not started/,
   )
 })
 

@@ -9,8 +9,8 @@ import { admit, ConnectRefused } from '../../../lib/gateway/handshake.js'
 import { checkOptions } from '../../../lib/gateway/options.js'
 import { errnoOf, evaluate } from '../../../lib/gateway/reads.js'
 import { bodyOf } from '../../../lib/gateway/writes.js'
-import { LEASE_PATH } from '../../../lib/shell/jute/extensions.js'
-import { LARGE_MESSAGES_PATH } from '../../../lib/shell/jute/large-messages.js'
+import { PROTOCOL_RANGE } from '../../../lib/core/protocol/upgrade.js'
+import { encodeHello, LEASE_PATH } from '../../../lib/shell/jute/extensions.js'
 import { XID } from '../../../lib/shell/jute/opcodes.js'
 import { client, served } from './support.js'
 
@@ -250,7 +250,7 @@ test('only a getData of the lease overtakes, and a frame one byte too long is co
   raw.send({ kind: 'exists', path: '/'.padEnd(88, 'x'), watch: false })
   // A client that may send longer rewrites has the same limit for all other requests.
   const other = await client(t, port)
-  t.is(await other.err({ kind: 'getData', path: LARGE_MESSAGES_PATH, watch: false }), 0)
+  t.is(await other.err({ kind: 'getData', path: encodeHello(PROTOCOL_RANGE), watch: false }), 0)
   t.is(await other.err({ kind: 'exists', path: '/'.padEnd(87, 'x'), watch: false }), -101)
   other.send({ kind: 'exists', path: '/'.padEnd(88, 'x'), watch: false })
   t.deepEqual([await raw.line(), await other.line()], ['closed', 'closed'])

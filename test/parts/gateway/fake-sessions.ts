@@ -19,7 +19,6 @@ interface Write {
 export class FakeSession implements RemoteSession {
   readonly leaseAgeMs = 0
   readonly stateLimitBytes: number = Infinity
-  readonly oldestProtocol: number = Infinity
   readonly clusterId = 'c1'.repeat(16)
   readonly failover = { electionTimeoutMs: 3000, spansMachines: false }
   readonly id: number

@@ -9,7 +9,8 @@ import { checkOptions } from '../../../lib/gateway/options.js'
 import type { GatewayOptions } from '../../../lib/gateway/options.js'
 import { encodeConnectRequest } from '../../../lib/shell/jute/connect.js'
 import { FrameSplitter } from '../../../lib/shell/jute/frames.js'
-import { LARGE_MESSAGES_PATH } from '../../../lib/shell/jute/large-messages.js'
+import { PROTOCOL_RANGE } from '../../../lib/core/protocol/upgrade.js'
+import { encodeHello } from '../../../lib/shell/jute/extensions.js'
 import { XID } from '../../../lib/shell/jute/opcodes.js'
 import { decodeReplyHeader } from '../../../lib/shell/jute/replies.js'
 import type { ClientRequest } from '../../../lib/shell/jute/requests.js'
@@ -133,7 +134,7 @@ test('the pages of a listing wait for the client, and stay in order with other a
   const children = Array.from({ length: 10 }, () => 'n'.repeat(65_536))
   Object.assign(sessions.last, { children: () => ({ children }) })
   const list = { kind: 'getChildren', path: '/', watch: false } as const
-  await client.send(list, { ...GET, path: LARGE_MESSAGES_PATH })
+  await client.send(list, { ...GET, path: encodeHello(PROTOCOL_RANGE) })
   t.deepEqual(client.answers(), ['1 0', '2 0'])
   const expected = ['1 -101', ...children.map(() => `${XID.page} 0`), '2 0', '3 -101']
   for (const isEnded of [false, true]) {

@@ -1,6 +1,7 @@
 // The order of answers and events for a client, and their zxids.
 import test from 'ava'
-import { decodeLease, LEASE_PATH } from '../../../lib/shell/jute/extensions.js'
+import { PROTOCOL_RANGE } from '../../../lib/core/protocol/upgrade.js'
+import { decodeLease, encodeHello, LEASE_PATH } from '../../../lib/shell/jute/extensions.js'
 import { XID } from '../../../lib/shell/jute/opcodes.js'
 import { FakeSessions } from './fake-sessions.js'
 import { OPEN } from './raw-client.js'
@@ -138,6 +139,7 @@ test('only a read of the lease with its own xid overtakes a waiting write', asyn
   const sessions = new FakeSessions()
   const raw = await client(t, (await gatewayOver(t, sessions)).port)
   const lease = { kind: 'getData', path: LEASE_PATH, watch: false } as const
+  t.is(await raw.err({ ...lease, path: encodeHello(PROTOCOL_RANGE) }), 0)
   raw.send({ kind: 'delete', path: '/a', version: -1 }, 1)
   raw.send(lease, 2)
   raw.send({ ...lease, path: '/a' }, XID.lease)

@@ -32,18 +32,16 @@ test('a refused field is named with its code, its value and the bytes that are l
     })
 })
 
-test('the shorter lease of an older gateway gives the fields that it has', (t) => {
+test('the answer about a lease has fixed bytes, to which a later release may add', (t) => {
   const [failover, clusterId] = [{ electionTimeoutMs: 3000, spansMachines: true }, 'ab'.repeat(16)]
-  const bytes = encodeLease(4.2, 2, 12, failover, clusterId)
-  t.is(
-    Buffer.from(bytes).toString('hex'),
-    `000000054000000000000000402800000000000000000bb801${clusterId}`,
-  )
-  t.deepEqual(
-    [3, 4, 11, 12, 19, 20, 40, 41].map((length) =>
-      Object.values(decodeLease(bytes.subarray(0, length)) ?? {}).filter(Boolean),
-    ),
-    [[], [5], [5], [5, 2], [5, 2], [5, 2, 12], [5, 2, 12], [5, 2, 12, clusterId, failover]],
-  )
-  t.is(decodeLease(encodeLease(Infinity, 2, 12, failover, clusterId))?.ageMs, Infinity)
+  const bytes = Buffer.from(encodeLease(4.2, 2, failover, clusterId))
+  t.is(bytes.toString('hex'), `00000005400000000000000000000bb801${clusterId}`)
+  t.deepEqual(decodeLease(Buffer.concat([bytes, bytes])), {
+    ageMs: 5,
+    stateLimitBytes: 2,
+    failover,
+    clusterId,
+  })
+  t.is(decodeLease(bytes.subarray(0, -1)), undefined)
+  t.is(decodeLease(encodeLease(Infinity, 2, failover, clusterId))?.ageMs, Infinity)
 })

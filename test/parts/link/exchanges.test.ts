@@ -4,6 +4,7 @@ import type { LinkListener, LinkOptions } from '../../../lib/client/link/link.js
 import { Ephemerals } from '../../../lib/client/link/renewal.js'
 import { ServerBuffer } from '../../../lib/client/link/server-buffer.js'
 import { ServerWatches } from '../../../lib/client/link/server-watches.js'
+import { PROTOCOL_RANGE } from '../../../lib/core/protocol/upgrade.js'
 import { encodeLease } from '../../../lib/shell/jute/extensions.js'
 import { WIRE_ERROR } from '../../../lib/shell/jute/opcodes.js'
 import { ScriptedServer } from './scripted-server.js'
@@ -128,22 +129,31 @@ test('a listing above 64 MiB fails for good, and a multiRead has that much for e
   }
 })
 
-test('a gateway of an earlier release is asked for the lease in intervals, and gets a txn after a move', async (t) => {
-  const lease = encodeLease(30, 1, 1, { electionTimeoutMs: 3000, spansMachines: false }, '')
-  const confirmed: number[] = []
-  const onLease = ({ mono }: { mono: number }) => void confirmed.push(mono)
-  const { server, link, timesOf } = await linked({}, { onLease }, lease)
-  await server.disconnect()
-  t.deepEqual([timesOf('[check /]'), link.server.checksZxids], [[], true])
-  server.lease = lease.subarray(0, 4)
-  await server.disconnect()
-  t.deepEqual([timesOf('[check /]'), link.server.checksZxids], [[100], false])
-  confirmed.length = 0
-  // An answer without a lease, or with an unknown age, confirms nothing.
-  for (server.lease of [undefined, Buffer.alloc(4, 0xff), lease.subarray(0, 4)])
-    await server.requests(2200)
-  t.deepEqual(confirmed, [100 + 3 * 2200 - 30])
+const LEASE = encodeLease(30, 1, { electionTimeoutMs: 3000, spansMachines: false }, '')
+
+test('a reconnect costs a txn at Apache ZooKeeper, and none at a gateway', async (t) => {
+  for (const lease of [undefined, LEASE]) {
+    const { server, timesOf } = await linked({}, { onLease: nothing }, lease)
+    await server.disconnect()
+    t.is(timesOf('[check /]').length, lease ? 0 : 1)
+  }
 })
+
+const [OLDEST, NEWEST] = PROTOCOL_RANGE
+for (const [name, range, expected] of [
+  ['no version', undefined, 'an older'],
+  ['only older versions', [1, OLDEST - 1], 'an older'],
+  ['only newer versions', [NEWEST + 1, NEWEST + 2], 'a newer'],
+  ['a common version', [NEWEST, NEWEST + 1], undefined],
+] as const)
+  test(`a link reconnects only to a gateway that shares a protocol version: ${name}`, async (t) => {
+    let connections = 0
+    const { server, link, heard } = await linked({}, { onConnected: () => connections++ }, LEASE)
+    server.range = range
+    await server.disconnect()
+    t.deepEqual([connections, link.isConnected], expected ? [1, false] : [2, true])
+    t.is(/^refused: the gateway at a:2181 runs (.*?) release/.exec(heard[1] ?? '')?.[1], expected)
+  })
 
 test('a renewal at Apache ZooKeeper repeats a throttled request, and a failed sync proves nothing', async (t) => {
   const { THROTTLED_OP, SYSTEM_ERROR } = WIRE_ERROR

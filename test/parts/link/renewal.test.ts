@@ -1,5 +1,4 @@
-// The lease at servers that do not tell its age: Apache ZooKeeper, and the gateways of earlier
-// releases.
+// The lease at Apache ZooKeeper, which does not tell its age.
 import test from 'ava'
 import { Lease } from '../../../lib/app/api/lease.js'
 import type { Client } from '../../../lib/client/index.js'
@@ -12,7 +11,6 @@ import { APACHE_ID, StandIn, TIMEOUT_MS } from './stand-in.js'
 const KINDS = {
   'Apache ZooKeeper': { sessionId: APACHE_ID },
   'Apache ZooKeeper with small session ids': { sessionId: 7 },
-  'a gateway that tells no lease': { sessionId: 7, isOldGateway: true },
 }
 
 interface Leased {

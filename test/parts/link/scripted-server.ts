@@ -3,8 +3,10 @@
  * itself it answers only pings, the renewals of the lease and the creation of receipts.
  */
 import type { Channel, ChannelListener, Target } from '../../../lib/client/link/network.js'
+import { PROTOCOL_RANGE } from '../../../lib/core/protocol/upgrade.js'
+import type { ProtocolRange } from '../../../lib/core/protocol/upgrade.js'
 import { decodeConnectRequest, encodeConnectResponse } from '../../../lib/shell/jute/connect.js'
-import { LEASE_PATH, NO_STAT } from '../../../lib/shell/jute/extensions.js'
+import { encodeHello, LEASE_PATH, NO_STAT } from '../../../lib/shell/jute/extensions.js'
 import { FrameSplitter } from '../../../lib/shell/jute/frames.js'
 import { WIRE_ERROR } from '../../../lib/shell/jute/opcodes.js'
 import { writeNotification } from '../../../lib/shell/jute/replies.js'
@@ -40,6 +42,8 @@ function shown({ kind, path = '', version = -1, watch, operations }: Sent): stri
 export class ScriptedServer extends StandIn {
   /** With the answer to a lease request, the server is a gateway. */
   lease: Uint8Array | undefined
+  /** What a gateway answers to a hello. */
+  range: ProtocolRange | undefined = PROTOCOL_RANGE
   /** The requests that the server answers by itself, in their turn. */
   routine: RegExp = /^(ping|exists|getData vivarium:.*|sync \/|\[check \/\]|\[create r.*)$/
   isSilent = false
@@ -109,10 +113,15 @@ export class ScriptedServer extends StandIn {
 
   #answerRoutine(): void {
     for (let next; (next = this.#unanswered[0]) && this.routine.test(shown(next.request));) {
-      const { kind, path } = next.request
-      const lease = path === LEASE_PATH && this.lease && { data: this.lease }
-      this.#reply(this.#unanswered.shift()!, kind === 'getData' ? lease || WIRE_ERROR.NO_NODE : 0)
+      this.#reply(this.#unanswered.shift()!, this.#routineAnswer(next.request))
     }
+  }
+
+  #routineAnswer({ kind, path }: Sent): number | Fields {
+    if (this.lease === undefined) return kind === 'getData' ? WIRE_ERROR.NO_NODE : 0
+    if (kind !== 'getData') return path === '' ? WIRE_ERROR.NO_NODE : 0
+    if (path === LEASE_PATH) return { data: this.lease }
+    return this.range ? { data: Buffer.from(encodeHello(this.range)) } : WIRE_ERROR.NO_NODE
   }
 
   #reply({ xid, request }: { xid: number; request: Sent }, answer: number | Fields): void {

@@ -1,5 +1,5 @@
 /**
- * Stands in for the servers of other kinds, and for their network, under virtual time. Every
+ * Stands in for Apache ZooKeeper, and for its network, under virtual time. Every
  * message takes 1 ms.
  */
 import type { Clock } from '../../../lib/app/session/lifecycle/port.js'
@@ -33,8 +33,6 @@ export class StandIn implements Network, Clock {
   readonly dials: { readonly address: string; readonly at: number }[] = []
   readonly greetings: ConnectRequest[] = []
   sessionId: Long = APACHE_ID
-  /** True for a gateway that tells no lease. */
-  isOldGateway = false
   zxid = 100
   /**
    * Without it, the server still answers pings and `sync`, like a leader that has not noticed its
@@ -117,8 +115,6 @@ export class StandIn implements Network, Clock {
   #answer({ xid, request }: RequestFrame): Uint8Array | undefined {
     const header = { xid, zxid: this.zxid, err: 0 }
     if (request.kind === 'getData') return encodeReply({ ...header, err: WIRE_ERROR.NO_NODE })
-    if (request.kind === 'exists' && this.isOldGateway)
-      return encodeReply({ ...header, err: WIRE_ERROR.NO_NODE })
     if (request.kind === 'exists') return encodeReply(header, { kind: 'exists', stat: NO_STAT })
     if (request.kind === 'sync')
       return encodeReply(header, request as { kind: 'sync'; path: string })

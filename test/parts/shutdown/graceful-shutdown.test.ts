@@ -80,8 +80,6 @@ test.serial('later jobs are awaited, but only earlier work keeps listeners going
   )
   await fake.advance(100)
   t.true(jobs.needsListeners())
-  const older = Object.assign(jobFor(100), { currentEnded: undefined })
-  t.is(await fake.msOf(finish([], [older], { isServing: () => true })), 100)
 })
 
 test.serial('a supervisor extends the time of jobs, and learns what is cut off', async (t) => {

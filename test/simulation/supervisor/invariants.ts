@@ -73,7 +73,7 @@ export class Invariants implements Observer {
     const extra = processes.length - new Set(processes.map(({ number }) => number)).size
     this.check('count', extra <= Number(settings.overlaps), `${extra} extra processes run`)
     this.check('close', !this.isClosing, `process ${child.pid} starts after the close`)
-    if (extra > 0 && memoryBytes === 0 && processes.every((each) => each.hasHeartbeat))
+    if (extra > 0 && memoryBytes === 0)
       this.check('memory', this.#hasSaid('does not fit'), 'an overlap begins without a warning')
   }
 
@@ -116,15 +116,13 @@ export class Invariants implements Observer {
     const isNamed = said !== undefined && (death?.code !== 0 || said.text.includes(job))
     this.check('cut-off', isNamed, `${job} is lost in silence`)
     const isExcused = this.isClosing || stop.isSuccessor || child.blocked || death?.code === 1
-    if (isExcused || !child.hasHeartbeat) return
+    if (isExcused) return
     this.check('drain', child.jobEnd > stop.at + this.drainMs, `${job} did not get its time`)
   }
 
   onReloaded(): void {
     const { processes, settings } = this.#world
-    const hung = processes.find(
-      (each) => each.hasHeartbeat && this.#blockedMs(each) > HUNG_MS + NOTICE_MS,
-    )
+    const hung = processes.find((each) => this.#blockedMs(each) > HUNG_MS + NOTICE_MS)
     this.check(
       'replaced',
       !(settings.hangMs !== Infinity && hung),
@@ -141,8 +139,8 @@ export class Invariants implements Observer {
         if (state === 'ready') this.#wasReady.add(pid)
     }
     for (const child of processes) {
-      const { pid, hasHeartbeat, death, isConnected } = child
-      if (!hasHeartbeat || !isConnected || death !== undefined || !this.#wasReady.has(pid)) continue
+      const { pid, death, isConnected } = child
+      if (!isConnected || death !== undefined || !this.#wasReady.has(pid)) continue
       const ms = this.#blockedMs(child) - NOTICE_MS
       const isLoading =
         !child.hasAnnounced && this.#world.now() - child.startedAt < settings.readyMs + NOTICE_MS
@@ -166,7 +164,7 @@ export class Invariants implements Observer {
   #checkReachable(): void {
     const { processes, supervisor, settings } = this.#world
     const answers = (child: SimulatedProcess): boolean =>
-      !child.hasHeartbeat || this.#blockedMs(child) < HUNG_MS + NOTICE_MS
+      this.#blockedMs(child) < HUNG_MS + NOTICE_MS
     const isExcused =
       !settings.hasStrictPorts && processes.some((each) => each.portCount > 0 && answers(each))
     const listeners = (port: string) => processes.filter(({ ports }) => ports.includes(port))

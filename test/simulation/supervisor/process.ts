@@ -41,8 +41,6 @@ export class SimulatedProcess implements WorkerProcess {
   readonly release: Release
   readonly startedAt: number
   readonly events: ProcessEvents
-  /** False for a worker of 0.6.0. */
-  hasHeartbeat = true
   isConnected = true
   ports: readonly string[] = []
   hasJoined = false
@@ -110,8 +108,7 @@ export class SimulatedProcess implements WorkerProcess {
   send(order: Order): void {
     this.#around.onOrder(this, order)
     if (!this.isConnected) return
-    if (this.hasHeartbeat || order.act === 'ping' || order.act === 'closing')
-      this.#inbox.push(order)
+    this.#inbox.push(order)
   }
 
   terminate(): void {
@@ -162,8 +159,7 @@ export class SimulatedProcess implements WorkerProcess {
     if (this.#drainEnd === undefined) return this.#runProgram(replica.inSync, now)
     if (this.job !== undefined && now < this.#drainEnd + SHUTDOWN_MS) return
     this.#beat(true)
-    // Without a heartbeat, only the exit code of `gracefulShutdown` shows the loss.
-    this.death = { code: this.job !== undefined && !this.hasHeartbeat ? 1 : 0, signal: null }
+    this.death = { code: 0, signal: null }
   }
 
   #carryOut(order: Order, now: number): void {
@@ -221,7 +217,7 @@ export class SimulatedProcess implements WorkerProcess {
 
   #beat(isExiting: boolean): void {
     this.#beatAt = this.#around.now() + HEARTBEAT_MS - 1
-    if (!this.hasHeartbeat || !this.isConnected) return
+    if (!this.isConnected) return
     const work = { requests: 0, jobs: this.#isClosing && this.job ? [this.job] : [] }
     this.hasReportedJob = !isExiting && work.jobs.length > 0
     const residentBytes = this.leaks ? 2 ** 30 : 2 ** 26

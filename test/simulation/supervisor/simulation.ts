@@ -120,7 +120,6 @@ class Day {
       world.release = random.chance(0.6)
         ? random.pick(['good', 'good', 'warms up'])
         : random.pick(BROKEN_RELEASES)
-      world.hasHeartbeats = random.chance(0.9)
       this.#call('reloads', () => this.#reload())
       return `reloads a release: ${world.release}`
     }
@@ -183,9 +182,7 @@ class Day {
     const old = this.#world.processes.find((each) => before.includes(each))
     this.invariants.check('replaced', old === undefined, `process ${old?.pid} survives a reload`)
     this.invariants.onReloaded()
-    // Workers of 0.6.0 are never killed for a hang.
-    if (this.#world.processes.every((each) => each.release === release && each.hasHeartbeat))
-      this.#deployed.add(release)
+    if (this.#world.processes.every((each) => each.release === release)) this.#deployed.add(release)
   }
 
   async #scale(count: number): Promise<void> {
@@ -204,9 +201,6 @@ class Day {
     this.#print('repairs')
     world.release = 'good'
     for (const { blocked } of world.processes) if (blocked?.isSuspended) blocked.until = 0
-    // Without heartbeats, nothing shows that the report of a hung leader is stale.
-    for (const { blocked, hasHeartbeat, reported } of world.processes)
-      if (blocked && !hasHeartbeat && reported?.leads) blocked.until = 0
     await world.finish(Promise.all(this.#calls), CALL_MS_MAX)
     await world.finish(this.#reload(), CALL_MS_MAX)
     const victim = this.#random.pick(world.processes)

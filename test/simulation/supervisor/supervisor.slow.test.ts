@@ -178,13 +178,6 @@ test.serial('a block that ends during the probation fails no reload', async (t) 
   await t.notThrowsAsync(world.finish(reloaded))
 })
 
-test.serial('a reload says that a worker of 0.6.0 gets no time for its jobs', async (t) => {
-  const { world, supervisor, said } = await started({}, { drainMs: MINUTE_MS })
-  world.hasHeartbeats = false
-  await world.finish(supervisor.restart().then(() => supervisor.restart()))
-  t.regex(said().join(), /^--drain-timeout has no effect on process 2/)
-})
-
 test.serial('with --wait-ready, the first start says which call it waits for', async (t) => {
   const world = new World(new Random(1), {}, { waitsForReady: true })
   world.release = 'never announces'

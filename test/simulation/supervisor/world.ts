@@ -40,7 +40,6 @@ export class World implements Machine {
   processes: readonly SimulatedProcess[] = []
   /** What the next process runs. */
   release: Release = 'good'
-  hasHeartbeats = true
   memoryBytes: number = Infinity
   observer: Observer | undefined
   /** Adding to it is a pause of the whole machine. */
@@ -100,7 +99,6 @@ export class World implements Machine {
   launch(number: number, events: ProcessEvents): SimulatedProcess {
     if (this.release === 'cannot be launched') throw new Error('ENOENT')
     const child = new SimulatedProcess(++this.#launches, number, this.release, events, this)
-    child.hasHeartbeat = this.hasHeartbeats
     this.processes = [...this.processes, child]
     this.#print?.(`process ${child.pid} starts as worker ${number}`)
     this.observer?.onLaunch(child)

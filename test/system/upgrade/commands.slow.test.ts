@@ -1,0 +1,49 @@
+/** Commands refuse, or are refused by, the processes on the other side of the upgrade by restart. */
+import { entryOf, hasUpgradeStep, otherThan, Service, test } from './service.js'
+
+/** One command for each way to connect. */
+const OF_ZNODES = [
+  ['get', '/kept'],
+  ['set', '/kept', 'changed'],
+]
+const OF_RECIPES = [['store', 'kept', 'set', 'a', '2']]
+
+for (const release of ['old', 'new'] as const)
+  test(`a ${otherThan(release)} command changes nothing at the ${release} primary`, async (t) => {
+    const service = new Service(t)
+    service.writeProgram(entryOf(release, 'index'))
+    const { ask } = await service.start(release)
+    const before = await ask()
+    for (const args of [['reload'], ['reload', '--name', 'service'], ['scale', '2'], ['workers']]) {
+      const ended = await service.command(otherThan(release), ...args, '--dir', service.data)
+      t.like(ended, { code: 1, stdout: '' })
+      t.true(hasUpgradeStep(ended.stderr), ended.stderr)
+    }
+    t.deepEqual(await ask(), before)
+  })
+
+test('a new command refuses an old gateway', async (t) => {
+  const service = new Service(t)
+  const { address } = await service.serve('old')
+  const before = await service.contents('old', '--connect', address)
+  for (const args of [...OF_ZNODES, ...OF_RECIPES]) {
+    const { code, stderr } = await service.command('new', ...args, '--connect', address)
+    t.is(code, 1)
+    t.true(stderr.includes('INCOMPATIBLE_RELEASE') && hasUpgradeStep(stderr), stderr)
+  }
+  t.deepEqual(await service.contents('old', '--connect', address), before)
+})
+
+test('a new gateway refuses old commands for recipes, and takes those for znodes for ZooKeeper’s clients', async (t) => {
+  const service = new Service(t)
+  const { address } = await service.serve('new')
+  const before = await service.contents('new', '--connect', address)
+  for (const args of OF_RECIPES) {
+    const { code, stderr } = await service.command('old', ...args, '--connect', address)
+    t.is(code, 1)
+    t.regex(stderr, /the server has refused this client/)
+  }
+  t.deepEqual(await service.contents('new', '--connect', address), before)
+  for (const args of OF_ZNODES)
+    t.like(await service.command('old', ...args, '--connect', address), { code: 0 })
+})
