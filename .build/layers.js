@@ -22,7 +22,9 @@ const NODE = 'node:*'
 
 export const LAYERS = {
   cli: {
-    packages: [NODE, 'debug'],
+    packages: [NODE, 'debug', 'dotenv', 'ms', 'properties-file/parser'],
+    // These are loaded on first use.
+    onlyTypes: ['dotenv', 'properties-file/parser'],
     only: [
       'open',
       'admin',
@@ -90,7 +92,7 @@ export const LAYERS = {
   'app/shutdown': { packages: [NODE], only: ['shell/time', ...API] },
   'app/join': { packages: [NODE], onlyTypes: REPLICA },
   'app/archive': { packages: [NODE] },
-  'app/convert': { packages: [NODE] },
+  'app/convert': { packages: [NODE, 'adler-32'] },
   'app/tools': { packages: [NODE, 'debug'] },
   'app/view': { packages: [NODE], onlyTypes: [...REPLICA, 'shell'] },
   'app/session': { packages: [NODE], onlyTypes: [...REPLICA, 'shell'] },

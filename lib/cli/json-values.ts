@@ -2,13 +2,13 @@
  * Parses JSON from znodes and from the command line. Also detects integers that are too large for a
  * JavaScript number, which `JSON.parse` would round without an error.
  */
-import { decodeUserText } from '../app/api/user-text.js'
+import { NOT_UTF8, decodeUserText } from '../app/api/user-text.js'
 import { reasonOf } from '../core/base/kind.js'
 import { ignore } from '../app/api/ignored-errors.js'
 import { readStdin } from './command.js'
 import { Failure, usageFailure } from './failure.js'
 
-/** Enough for the largest value, with indentation and in UTF-16. */
+/** Enough for the largest value, with indentation. */
 const INPUT_BYTES_MAX: number = 16 * 2 ** 20
 /**
  * Matches an escape, a quotation mark, an integer (perhaps with `.0`; its digits are group 1), or
@@ -56,7 +56,7 @@ function isRounded(digits: string): boolean {
 export async function parseJsonArgument(arg: string): Promise<unknown> {
   const isInput = arg === '-'
   const text = decodeUserText(isInput ? await readStdin(INPUT_BYTES_MAX) : Buffer.from(arg))
-  if (text === undefined) throw usageFailure('the value is not text: expected JSON in UTF-8')
+  if (text === undefined) throw usageFailure(`standard input ${NOT_UTF8}`)
   try {
     const parsed: unknown = JSON.parse(text, (_key, value: unknown) => {
       if (value !== Infinity && value !== -Infinity) return value

@@ -1,14 +1,8 @@
 /** Parses and formats times. */
+import toMs from 'ms'
 import { usageFailure } from './failure.js'
 
 const DAY_MS = 86_400_000
-export const UNITS_MS: Readonly<Record<string, number>> = {
-  ms: 1,
-  s: 1000,
-  m: 60_000,
-  h: 3_600_000,
-  d: DAY_MS,
-}
 /** A timer holds 24.8 days. The rest is left for margins that are added to a timeout. */
 const TIMER_MS_MAX = 24 * DAY_MS
 
@@ -26,16 +20,16 @@ export function parseDuration(
   minMs: number = 1,
   { maxMs = TIMER_MS_MAX, bareUnit = 'ms' }: DurationOptions = {},
 ): number {
-  const [, number = '', unit = bareUnit] =
-    /^(\d+(?:\.\d+)?|\.\d+)\s*(ms|[smhd])?$/.exec(text.trim().toLowerCase()) ?? []
+  const given = text.trim()
+  const unit = /[a-z]$/i.test(given) ? '' : bareUnit
+  const ms = Math.round(toMs(`${given}${unit}` as toMs.StringValue))
   const refusal = (expected: string): Error =>
     usageFailure(
       `${name} ${text}: expected ${expected}; a number without a unit means ${bareUnit === 's' ? 'seconds' : 'ms'}`,
     )
   // A user who types `1.5` does not mean ms.
-  if (number === '' || (unit === 'ms' && number.includes('.')))
+  if (Number.isNaN(ms) || given.startsWith('-') || (unit === 'ms' && given.includes('.')))
     throw refusal('a duration such as 500ms, 30s, 1.5m, 2h or 7d')
-  const ms = Math.round(Number(number) * (UNITS_MS[unit] ?? 1))
   if (ms < minMs) throw refusal(`at least ${minMs}ms`)
   if (ms > maxMs)
     throw refusal(`at most ${maxMs < DAY_MS ? `${maxMs}ms` : `${Math.floor(maxMs / DAY_MS)}d`}`)

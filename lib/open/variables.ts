@@ -160,7 +160,7 @@ export class Variables {
 
   /**
    * Returns the value without blanks and quotes around it. Docker keeps the quotes of a line in an
-   * env file.
+   * env file, and `"/data"` with its quotes would be a new, empty directory.
    */
   #text(name: string): string {
     return (this.#values[name] ?? '')
@@ -175,8 +175,7 @@ function variableOf(option: string): string {
 }
 
 function parseSwitch(text: string): boolean {
-  if (/^(1|true|yes|on)$/i.test(text)) return true
-  if (/^(0|false|no|off)$/i.test(text)) return false
+  if (text === 'true' || text === 'false') return text === 'true'
   throw new Error(`expected true or false, not ${describe(text)}`)
 }
 

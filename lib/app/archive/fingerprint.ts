@@ -4,7 +4,7 @@
  * belong to another environment.
  */
 import { createHash } from 'node:crypto'
-import { tidyText } from '../api/user-text.js'
+import { trimLines } from '../api/user-text.js'
 import type { ArchiveEnv } from './archive-env.js'
 
 const FINGERPRINT = /^fingerprint-([\da-f]{4}|none)$/
@@ -19,7 +19,9 @@ export function fingerprintsOf(
   others: readonly Uint8Array[] = [],
 ): ArchiveEnv['fingerprints'] {
   const nameOf = (bytes: Uint8Array): string => {
-    const hash = createHash('sha256').update('vivarium archive\n').update(tidyText(bytes))
+    // The stored name is that of the trimmed text, even if the secret is not UTF-8.
+    const text = trimLines(Buffer.from(bytes).toString())
+    const hash = createHash('sha256').update('vivarium archive\n').update(text)
     return `fingerprint-${hash.digest('hex').slice(0, 4)}`
   }
   return secret === undefined ? [NONE] : [nameOf(secret), ...others.map(nameOf)]

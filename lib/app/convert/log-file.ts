@@ -6,7 +6,7 @@
  * @see org.apache.zookeeper.server.persistence.FileTxnLog
  */
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs'
-import { adler32 } from './adler.js'
+import adler32 from 'adler-32'
 import { badValue, errorOfFile } from './damage.js'
 import { decodeTxn } from './logged-txn.js'
 import type { LoggedTxn } from './zookeeper-tree.js'
@@ -58,7 +58,7 @@ function* txnsIn(file: number, onTorn: () => void): Generator<LoggedTxn> {
     const record = readAt(file, start, Math.min(length + 1, end - start))
     if (record.length <= length && !beginsWithTxn(record, checksum)) return onTorn()
     const bytes = record.subarray(0, length)
-    if (record[length] !== END_MARK || adler32(bytes) !== checksum) {
+    if (record[length] !== END_MARK || adler32.buf(bytes) >>> 0 !== checksum) {
       throw badValue(`the checksum of the txn at byte ${at} is wrong`)
     }
     yield decodeTxn(bytes)
@@ -73,7 +73,7 @@ function* txnsIn(file: number, onTorn: () => void): Generator<LoggedTxn> {
 function beginsWithTxn(bytes: Buffer, checksum: number): boolean {
   let [checked, sum] = [0, 1]
   for (let at = bytes.indexOf(END_MARK); at !== -1; at = bytes.indexOf(END_MARK, at + 1)) {
-    sum = adler32(bytes.subarray(checked, at), sum)
+    sum = adler32.buf(bytes.subarray(checked, at), sum) >>> 0
     checked = at
     if (sum === checksum) return true
   }

@@ -7,6 +7,7 @@
  */
 import { readFileSync, statSync } from 'node:fs'
 import { constants, gunzipSync } from 'node:zlib'
+import adler32 from 'adler-32'
 import { reasonOf } from '../../core/base/kind.js'
 import type { Long } from '../../shell/jute/long.js'
 import { JuteReader } from '../../shell/jute/reader.js'
@@ -16,7 +17,6 @@ import type { Acl } from '../../core/protocol/acl.js'
 import { counterOf } from '../../core/protocol/zxid.js'
 import type { Zxid } from '../../core/protocol/zxid.js'
 import { StorageError } from '../../shell/storage/storage-error.js'
-import { adler32 } from './adler.js'
 import { badValue, errorOfFile, safeNumber } from './damage.js'
 import { isSnappy, unpackSnappy } from './snappy.js'
 import { ZooKeeperTree } from './zookeeper-tree.js'
@@ -131,7 +131,7 @@ function sealsOf(bytes: Buffer, reader: JuteReader): () => void {
   let [checked, checksum] = [0, 1]
   return () => {
     const at = bytes.length - reader.rest
-    checksum = adler32(bytes.subarray(checked, at), checksum)
+    checksum = adler32.buf(bytes.subarray(checked, at), checksum) >>> 0
     checked = at
     if (reader.long() !== checksum || reader.text() !== '/') throw badValue('its checksum is wrong')
   }

@@ -1,37 +1,24 @@
-/**
- * Derives the *forms* of the members' secret, for `join` and for the command `vivarium`: its exact
- * bytes, and normalized versions of its text. Two members can connect if they have one form in
- * common.
- */
-import { decodeUserText, tidyText, withoutLastBreak } from '../api/user-text.js'
+/** The members' secret, for `join` and for the command `vivarium`. */
+import { badArguments } from '../api/arguments.js'
+import { decodeUserText, trimLines } from '../api/user-text.js'
 
-export interface Secrets {
-  /** The form that a member tries first when it connects to a peer. */
-  readonly secret: Uint8Array | undefined
-  readonly otherSecrets: readonly Uint8Array[]
-}
+/** Three Latin letters in UTF-16. Random bytes hardly ever have this pattern. */
+const UTF16 = /(?:[^\0]\0){3}/
 
 /**
- * For a secret that is text, the usual form is the result of `tidyText`. The other forms are for
- * members of earlier releases: their `join` knows only the exact bytes, and the command of 0.1.0
- * removes only the last line break.
+ * Returns the bytes that members prove to know. Text is trimmed line by line, so that a secret of
+ * several lines is the same with CRLF. Other bytes stay as they are.
  *
- * @param isFromFile True if the command has read the bytes from a file. The command treats every
- *   file as text, as its earlier releases do. `join` does not, because binary secrets would lose
- *   much of their entropy.
- * @param accepted The option `acceptSecret`. Its forms come last.
+ * @param name Names the secret in a message.
+ * @throws TypeError BAD_ARGUMENTS if the secret is blank, or is text in UTF-16.
  */
-export function formsOfSecret(
-  bytes: Uint8Array | undefined,
-  isFromFile: boolean,
-  accepted?: Uint8Array,
-): Secrets {
-  const forms = [bytes, accepted].flatMap((each) => (each ? formsOf(each, isFromFile) : []))
-  const [secret, ...otherSecrets] = forms.filter((form, index) => {
-    const first = forms.findIndex((each) => Buffer.compare(each, form) === 0)
-    return form.length > 0 && first === index
-  })
-  return { secret, otherSecrets }
+export function normalizeSecret(name: string, bytes: Uint8Array): Uint8Array {
+  if (UTF16.test(Buffer.from(bytes).toString('latin1')))
+    throw badArguments(`${name} is text in UTF-16: save it as UTF-8`)
+  const text = decodeUserText(bytes)
+  const secret = text === undefined ? bytes : new TextEncoder().encode(trimLines(text))
+  if (secret.length === 0) throw badArguments(`${name} is empty`)
+  return secret
 }
 
 /**
@@ -43,11 +30,4 @@ export function acceptSecretIn(
 ): string | undefined {
   const value = env['VIVARIUM_ACCEPT_SECRET'] ?? ''
   return /[^\s'"]/.test(value) ? value : undefined
-}
-
-function formsOf(bytes: Uint8Array, isFromFile: boolean): Uint8Array[] {
-  const encode = (text: string): Uint8Array => new TextEncoder().encode(text)
-  const tidy = encode(tidyText(bytes))
-  if (isFromFile) return [tidy, encode(withoutLastBreak(bytes)), bytes]
-  return decodeUserText(bytes) === undefined ? [bytes] : [bytes, tidy]
 }

@@ -95,7 +95,7 @@ export async function joinOrStart(dir: string, flags: Flags): Promise<Session> {
   const ended = new AbortController()
   const timer = setTimeout(() => ended.abort(noLeader(dir, wait)), wait.timeout)
   try {
-    return await joinWith({ dir, ...options, signal: ended.signal }, { isSecretFromFile: true })
+    return await joinWith({ dir, ...options, signal: ended.signal }, {})
   } finally {
     clearTimeout(timer)
   }
@@ -130,7 +130,7 @@ async function joinRunningService(
     // If this process is root, it continues as the owner of the replica's files.
     actAsServiceUser(dir, live.id)
     timer = setTimeout(() => ended.abort(noLeader(dir, wait)), wait.timeout)
-    const internals = { isVisitor, isCommand: true, isSecretFromFile: true, onStart }
+    const internals = { isVisitor, isCommand: true, onStart }
     return await joinWith({ dir, ...options, ...further, signal: ended.signal }, internals)
   } finally {
     clearTimeout(timer)

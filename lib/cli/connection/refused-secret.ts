@@ -7,10 +7,7 @@ import { promises as timers } from 'node:timers'
 import type { LiveState } from '../../app/tools/live-state.js'
 
 const CHECK_MS = 100
-/**
- * Even a correct secret can cause a few refusals at each member: up to two secrets are tried, each
- * in up to three normalized forms.
- */
+/** Even a correct secret can cause a few refusals at each member, if two secrets are tried. */
 const REFUSALS_MIN = 10
 /**
  * The refusals may be caused by another process. So this process gets at least this many polling

@@ -9,7 +9,6 @@ import type { SecureContextOptions } from 'node:tls'
 import type { ConnectString } from '../../client/link/connect-string.js'
 import { credentialsOf, openSecureSocket } from '../../client/link/secure-network.js'
 import { reasonOf } from '../../core/base/kind.js'
-import { pemText } from '../../shell/tls/credentials.js'
 import { flagValue } from '../command.js'
 import type { Flags } from '../command.js'
 import { connectStringOf } from '../connect-string.js'
@@ -78,11 +77,12 @@ function tlsOf(flags: Flags): ClientTls | undefined {
 function readPem(name: string, path: string): string {
   let text: string
   try {
-    text = pemText(readFileSync(path))
+    text = readFileSync(path, 'utf8')
   } catch (error) {
     throw usageFailure(`--${name} cannot be read: ${reasonOf(error)}`)
   }
-  if (!text.includes('-----BEGIN ')) throw usageFailure(`--${name}: ${path} is not a PEM file`)
+  if (!text.includes('-----BEGIN ') || text.includes('\0'))
+    throw usageFailure(`--${name}: ${path} is not a PEM file in UTF-8`)
   const own = OWN_BLOCKS[name]
   return (own && text.match(own)?.join('\n')) ?? text
 }

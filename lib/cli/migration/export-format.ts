@@ -98,7 +98,6 @@ export async function parseTree(name: string, chunks: Chunks): Promise<readonly 
     number += 1
     const location = `${name}:${number}`
     if ('problem' in line) throw badLine(location, line.problem)
-    // This also removes a byte order mark.
     const text = line.text.trim()
     if (text === '') continue
     const znode = parseLine(location, text)

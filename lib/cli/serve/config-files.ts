@@ -3,16 +3,10 @@
  * It tolerates what editors add, such as a byte order mark or a final line break. The `notes` in
  * its results are warnings for the user.
  */
-import { createPrivateKey } from 'node:crypto'
 import { closeSync, openSync, readSync, statSync } from 'node:fs'
-import {
-  decodeLoosely,
-  decodeUserText,
-  tidyText,
-  withoutLastBreak,
-} from '../../app/api/user-text.js'
+import { NOT_UTF8, decodeUserText } from '../../app/api/user-text.js'
+import { normalizeSecret } from '../../app/join/secret.js'
 import { reasonOf } from '../../core/base/kind.js'
-import { pemText } from '../../shell/tls/credentials.js'
 import { failureOf, usageFailure } from '../failure.js'
 import { HAS_FILE_MODES } from '../../shell/platform/system.js'
 import { parseLoginFile } from './login-file.js'
@@ -26,47 +20,23 @@ export interface Secret {
 
 /** @throws Failure if the file cannot be read, is too large, or is not text. */
 export function readText(path: string): string {
-  const text = decodeLoosely(readBytes(path))
-  if (!text.includes('\0')) return text
-  throw usageFailure(
-    `${path} is not text, or is UTF-16 without a byte order mark: save it as UTF-8`,
-  )
+  const text = decodeUserText(readBytes(path))
+  if (text === undefined) throw usageFailure(`${path} ${NOT_UTF8}`)
+  return text
 }
 
-/**
- * Reads the secret that the members of an ensemble share. Returns the raw bytes: with the internal
- * option `isSecretFromFile`, `join` normalizes the encoding and the whitespace itself
- * (app/join/secret.ts).
- */
+/** Reads the secret that the members of an ensemble share. It may be text or random bytes. */
 export function readSecret(path: string | undefined): Secret {
   if (path === undefined) return { secret: undefined, notes: [] }
-  const secret = readBytes(path)
-  if (tidyText(secret) === '') throw usageFailure(`the secret in ${path} is empty`)
+  const secret = normalizeSecret(`the secret in ${path}`, readBytes(path))
   return { secret, notes: notesOnAccess(path) }
-}
-
-/**
- * Reads the passphrase of the private key in `keyPath`. Surrounding whitespace is kept only if the
- * key can be decrypted with it.
- */
-export function readPassphrase(path: string, keyPath: string): string {
-  const bytes = readBytes(path)
-  const [plain, whole] = [tidyText(bytes), withoutLastBreak(bytes)]
-  if (plain === whole) return plain
-  try {
-    createPrivateKey({ key: pemText(readBytes(keyPath)), passphrase: whole })
-    return whole
-    // oxlint-disable-next-line errors/named-catch -- OpenSSL has many codes for a wrong passphrase
-  } catch {
-    return plain
-  }
 }
 
 /** Reads the token from a file, without the blanks and line breaks around it. */
 export function readToken(path: string): string {
-  const token = decodeUserText(readBytes(path))?.trim()
+  const token = readText(path).trim()
   if (token === '') throw usageFailure(`the token in ${path} is empty`)
-  if (token !== undefined && /^[\x20-\x7e]+$/.test(token)) return token
+  if (/^[\x20-\x7e]+$/.test(token)) return token
   throw usageFailure(`the token in ${path} must be one line of ASCII characters`)
 }
 
@@ -94,7 +64,8 @@ export function notesOnAccess(path: string): string[] {
 }
 
 /**
- * Reads no more than the limit, because a pipe or a device has no size that could be checked first.
+ * Reads no more than the limit. `readFileSync` has none, and would fill the memory with
+ * `--secret-file /dev/urandom`.
  */
 function readBytes(path: string): Buffer {
   const bytes = Buffer.allocUnsafe(FILE_MIB_MAX * 2 ** 20 + 1)

@@ -14,14 +14,7 @@ import type { ListedServer } from '../../core/protocol/voter-list.js'
 import type { JoinInternals } from '../../app/join/join.js'
 import type { JoinOptions } from '../../app/join/join-options.js'
 import type { AdminPlan } from './admin-server.js'
-import {
-  notesOnAccess,
-  readLogins,
-  readPassphrase,
-  readSecret,
-  readText,
-  readToken,
-} from './config-files.js'
+import { notesOnAccess, readLogins, readSecret, readText, readToken } from './config-files.js'
 import { parseInteger } from '../command.js'
 import { Failure, failureOf, usageFailure } from '../failure.js'
 import { parseDuration } from '../times.js'
@@ -110,7 +103,6 @@ export function planFromFlags(flags: ServeFlags & { readonly dir: string }): Ser
     internals: {
       bounds: { containerIntervalMs: CONTAINER_INTERVAL_MS },
       servers,
-      isSecretFromFile: true,
     },
     admin: administration.admin,
     notes: [
@@ -131,7 +123,7 @@ export function planFromZooCfg(path: string, flags: ServeFlags): ServePlan {
   try {
     const { port: clientPort, requiredAuth, maxSessionTimeout } = gatewayFlags(flags)
     const hasTimeouts = maxSessionTimeout !== undefined
-    const fallbacks = { dataDir: flags.dir, clientPort, requiredAuth, hasTimeouts, readPassphrase }
+    const fallbacks = { dataDir: flags.dir, clientPort, requiredAuth, hasTimeouts }
     const given = Object.entries(flags).flatMap(([name, value]) =>
       value === undefined ? [] : name,
     )
@@ -183,7 +175,6 @@ function planOf(config: ZooCfg, flags: ServeFlags): ServePlan {
     internals: {
       bounds: { containerIntervalMs: config.containerIntervalMs ?? CONTAINER_INTERVAL_MS },
       servers,
-      isSecretFromFile: true,
     },
     admin: administration.admin,
     notes: [

@@ -47,9 +47,6 @@ export interface TlsOverrides {
   readonly auth?: 'need' | 'none' | undefined
 }
 
-/** Reads the password for the key in `keyPath` from the file `path`. */
-export type ReadPassphrase = (path: string, keyPath: string) => string
-
 type Prefix = 'ssl.' | 'ssl.quorum.'
 
 const PARTS = ['location', 'password', 'passwordPath', 'type']
@@ -74,7 +71,7 @@ export const TLS_KEYS: readonly string[] = [
 export function tlsSettingsOf(
   settings: Settings,
   portOf: (key: string) => number | undefined,
-  readPassphrase: ReadPassphrase,
+  readFile: (path: string) => string,
 ): TlsSettings {
   const securePort = portOf('secureClientPort')
   const secureAddress = settings.text('secureClientPortAddress')
@@ -84,7 +81,7 @@ export function tlsSettingsOf(
   const allowPlain = settings.flag('portUnification')
   const isSecure = settings.flag('sslQuorum') || allowPlain
   const members = (overrides: TlsOverrides = {}): MemberTlsOptions => {
-    const { ca, ...tls } = storesOf(settings, 'ssl.quorum.', readPassphrase, overrides)
+    const { ca, ...tls } = storesOf(settings, 'ssl.quorum.', readFile, overrides)
     if (ca !== undefined) return { allowPlain, ...tls, ca }
     throw settings.failure(
       'ssl.quorum.clientAuth',
@@ -95,7 +92,7 @@ export function tlsSettingsOf(
     securePort,
     secureAddress,
     isPortUnified,
-    clients: (overrides = {}) => storesOf(settings, 'ssl.', readPassphrase, overrides),
+    clients: (overrides = {}) => storesOf(settings, 'ssl.', readFile, overrides),
     members: isSecure ? members : undefined,
     hasOnlyTrustStore: (prefix) => {
       const [own, trusted] = STORES.map((store) => settings.text(`${prefix}${store}.location`))
@@ -111,7 +108,7 @@ export function tlsSettingsOf(
 function storesOf(
   settings: Settings,
   prefix: Prefix,
-  readPassphrase: ReadPassphrase,
+  readFile: (path: string) => string,
   overrides: TlsOverrides,
 ): TlsOptions {
   const cert = overrides.cert ?? locationOf(settings, prefix, 'keyStore')
@@ -123,7 +120,7 @@ function storesOf(
   const passphrase =
     passwordPath === undefined
       ? settings.text(`${prefix}keyStore.password`)
-      : readPassphrase(passwordPath, key)
+      : readFile(passwordPath).trim()
   const { crl, allowPlain } = overrides
   const own = { cert, key, passphrase, ...(allowPlain === undefined ? {} : { allowPlain }) }
   if (auth === 'none') return { ...own, ca: undefined }

@@ -19,7 +19,7 @@ import { parsePort, parseServerLine } from './server-line.js'
 import type { ServerLine } from './server-line.js'
 import { quoted, Settings } from './settings.js'
 import { tlsSettingsOf } from './tls-settings.js'
-import type { ReadPassphrase, TlsSettings } from './tls-settings.js'
+import type { TlsSettings } from './tls-settings.js'
 
 export interface ZooCfg {
   readonly dataDir: string
@@ -84,8 +84,6 @@ export interface FlagFallbacks {
   readonly hasTimeouts?: boolean
   /** The names of all flags on the command line. */
   readonly flags?: ReadonlySet<string>
-  /** Default: `readFile`. */
-  readonly readPassphrase?: ReadPassphrase
 }
 
 /** The maximum length of a key plus its value. The longest useful value is a path. */
@@ -117,9 +115,9 @@ export function parseZooCfg(
   if (clientPort === undefined && clientPortAddress !== undefined) {
     throw usageFailure('clientPortAddress is set but clientPort is not set')
   }
-  const { readPassphrase = readFile, flags = new Set<string>() } = fallbacks
+  const { flags = new Set<string>() } = fallbacks
   const circumstances = { settings, servers: servers.length, flags }
-  const tls = tlsSettingsOf(settings, (key) => portOf(settings, key), readPassphrase)
+  const tls = tlsSettingsOf(settings, (key) => portOf(settings, key), readFile)
   return {
     dataDir,
     clientPort,

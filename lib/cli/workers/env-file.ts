@@ -2,15 +2,13 @@
  * The env file of `vivarium start --dotenv`. The flag cannot be called `--env-file`, because Node
  * takes that for itself, even after the name of a script.
  */
+import { createRequire } from 'node:module'
 import { resolve } from 'node:path'
+import type * as Dotenv from 'dotenv'
 import { isInside } from '../../cluster/release-links.js'
 import { reasonOf } from '../../core/base/kind.js'
 import { usageFailure } from '../failure.js'
 import { readText } from '../serve/config-files.js'
-import { parseEnv } from './env-syntax.js'
-import type { ParsedEnv } from './env-syntax.js'
-
-const LINE_WARNINGS_MAX = 20
 
 export class EnvFile {
   readonly #path: string | undefined
@@ -23,9 +21,7 @@ export class EnvFile {
 
   /** Returns the variables that the file adds now. As in Node, the environment takes precedence. */
   read(): Record<string, string> {
-    return Object.fromEntries(
-      [...this.#parse().variables].filter(([name]) => process.env[name] === undefined),
-    )
+    return Object.fromEntries(this.#parse().filter(([name]) => process.env[name] === undefined))
   }
 
   /** Like `read`, but its error completes the words "has died with". */
@@ -44,28 +40,40 @@ export class EnvFile {
     const ofFlag =
       'the variables that Node has read with --env-file or dotenv/config keep their first values, so a reload can mix them with new ones. Use vivarium start --dotenv FILE instead of that flag'
     try {
-      const { variables, warnings } = this.#parse()
-      const names = [...variables].flatMap(([name, value]) =>
+      const names = this.#parse().flatMap(([name, value]) =>
         (process.env[name] ?? value) === value ? [] : name,
       )
       const overridden = `the environment of vivarium start overrides ${names.join(', ')} of ${this.#path}`
-      const more = warnings.length - LINE_WARNINGS_MAX
-      return [
-        ...warnings.slice(0, LINE_WARNINGS_MAX).map((text) => `${this.#path}: ${text}`),
-        ...(more > 0 ? [`${this.#path}: ${more} more lines have such faults`] : []),
-        ...(isReadByNode ? [ofFlag] : names.length > 0 ? [overridden] : []),
-      ]
+      return isReadByNode ? [ofFlag] : names.length > 0 ? [overridden] : []
     } catch (error) {
       return [reasonOf(error)]
     }
   }
 
-  #parse(): ParsedEnv {
-    const parsed = parseEnv(this.#path === undefined ? '' : readText(this.#path))
-    for (const [name, value] of parsed.variables) {
-      if (value.includes('\ufffd'))
-        throw usageFailure(`${name} in ${this.#path} is not UTF-8 text: save it as UTF-8`)
+  #parse(): [name: string, value: string][] {
+    if (this.#path === undefined) return []
+    const text = readText(this.#path)
+    const { parse } = createRequire(import.meta.url)('dotenv') as typeof Dotenv
+    // Without `fast`, a file with 40,000 empty lines can take more than a minute.
+    const variables = Object.entries(parse(text, { fast: true }))
+    for (const [name, value] of variables) {
+      const fault = faultOf(text, name, value)
+      if (fault !== undefined) throw usageFailure(`${name} in ${this.#path} ${fault}`)
     }
-    return parsed
+    return variables
   }
+}
+
+/** Says why dotenv's value is probably not what was meant. It shows no value: that may be secret. */
+function faultOf(text: string, name: string, value: string): string | undefined {
+  // As in "C:\repo".
+  if (/\r(?!\n)/.test(value))
+    return "has \\r in double quotes, which is a carriage return. Put a path in 'single quotes'"
+  // As in "text"; and in "text
+  if (/^["'`]/.test(value) && text.includes(`${name}=${value}`))
+    return 'has no closing quote, or text after it. Put the whole value in one pair of quotes'
+  // As in pass#word and in "{"color":"#fff"}".
+  if (value !== '' && [value, `"${value}"`].some((cut) => text.includes(`${name}=${cut}#`)))
+    return "is cut at a #. Put the value in 'single quotes', or a space before a comment"
+  return undefined
 }

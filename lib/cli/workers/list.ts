@@ -1,4 +1,5 @@
 /** `vivarium workers`: lists the workers, and says which are sick. */
+import formatMs from 'ms'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { WorkerHealth } from '../../cluster/supervisor/health.js'
 import { escaped } from '../../core/base/brief.js'
@@ -7,7 +8,6 @@ import { EXIT, Failure } from '../failure.js'
 import type { ExitCode } from '../failure.js'
 import type { Output } from '../output.js'
 import { table } from '../table.js'
-import { UNITS_MS } from '../times.js'
 import { listAll, RETRY_MS, withPrimaries } from './primaries.js'
 
 type Row = WorkerHealth & { readonly name: string }
@@ -85,12 +85,6 @@ function sizeText(bytes: number | null): string | null {
   return bytes === null ? null : `${Math.round(bytes / 2 ** 20)}M`
 }
 
-/** Uses the largest unit of which there are at least two. */
 function durationText(ms: number | null): string | null {
-  if (ms === null) return null
-  const [unit, unitMs] = Object.entries(UNITS_MS).findLast(([, size]) => ms >= 2 * size) ?? [
-    'ms',
-    1,
-  ]
-  return `${Math.floor(ms / unitMs)}${unit}`
+  return ms === null ? null : formatMs(Math.round(ms))
 }

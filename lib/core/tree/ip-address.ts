@@ -4,6 +4,9 @@
  *
  * An IPv4 address equals its mapped form `::ffff:1.2.3.4`, because a dual-stack socket reports that
  * form.
+ *
+ * Stored ACLs must keep their meaning on every replica, so no library parses them. ZooKeeper reads
+ * `192.168.001.010` as `192.168.1.10`, but ipaddr.js as `192.168.1.8`, and `node:net` refuses it.
  */
 
 /** The eight 16-bit groups of an address. */

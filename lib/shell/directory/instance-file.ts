@@ -87,7 +87,7 @@ function read(path: string): InstanceIds {
 
 function fieldsIn(text: string): Record<string, unknown> {
   try {
-    return { ...(JSON.parse(text.replace(/^\ufeff/, '')) as object) }
+    return { ...(JSON.parse(text) as object) }
   } catch (error) {
     ignore(error, 'parse the instance file', 'SyntaxError')
     return {}

@@ -74,8 +74,9 @@ export function copyFileSync(from: string, to: string, mode?: number): void {
   retryWhileBusy(() => fs.copyFileSync(from, to, mode))
 }
 
+/** Reads UTF-8, without its byte order mark. */
 export function readText(path: string): string {
-  return retryWhileBusy(() => fs.readFileSync(path, 'utf8'))
+  return new TextDecoder().decode(retryWhileBusy(() => fs.readFileSync(path)))
 }
 
 export function linkSync(from: string, to: string): void {

@@ -34,7 +34,7 @@ export interface ThreadOptions {
   readonly servers?: readonly ListedServer[] | undefined
   readonly strictAddresses?: boolean | undefined
   readonly secret: Uint8Array | undefined
-  /** Other encodings of `secret`, and those of `acceptSecret` (lib/app/join/secret.ts). */
+  /** The option `acceptSecret`, if it is set. */
   readonly otherSecrets?: readonly Uint8Array[] | undefined
   readonly insecure: boolean
   readonly hasArchive?: boolean | undefined

@@ -268,20 +268,18 @@ export class Credentials {
 
 function textOf(name: string, value: unknown): string | undefined {
   if (value === undefined) return undefined
-  const text = isBytes(value) ? pemText(value) : value
-  if (typeof text === 'string' && isPem(text)) return text
+  if (isBytes(value)) return checkPem(`option 'tls.${name}'`, new TextDecoder().decode(value))
+  if (typeof value === 'string' && isPem(value)) return checkPem(`option 'tls.${name}'`, value)
   // The path is made absolute, so that it means the same file after a change of the working
   // directory.
   if (typeof value === 'string' && value !== '') return resolve(value)
   throw new Error(`option 'tls.${name}' must be the path of a PEM file, or PEM text`)
 }
 
-/**
- * Decodes a PEM file. PEM is ASCII, so the result is also right for UTF-16, in which every second
- * byte is zero.
- */
-export function pemText(bytes: Uint8Array): string {
-  return Buffer.from(bytes).toString('latin1').replaceAll('\0', '')
+/** NUL is refused, because a certificate or CRL that was appended in UTF-16 would be skipped. */
+function checkPem(name: string, text: string): string {
+  if (isPem(text) && !text.includes('\0')) return text
+  throw new Error(`${name} is not a PEM file in UTF-8`)
 }
 
 function isPem(text: string): boolean {
@@ -345,12 +343,11 @@ function read(name: string, given: string | undefined): string | undefined {
   if (given === undefined || isPem(given)) return given
   let text: string
   try {
-    text = pemText(readFileSync(given))
+    text = readFileSync(given, 'utf8')
   } catch (error) {
     throw new Error(`option 'tls.${name}' cannot be read: ${reasonOf(error)}`, { cause: error })
   }
-  if (isPem(text)) return text
-  throw new Error(`option 'tls.${name}': ${given} is not a PEM file`)
+  return checkPem(`option 'tls.${name}': ${given}`, text)
 }
 
 /**

@@ -51,7 +51,7 @@ export interface SocketTransportOptions {
   readonly peers: ReadonlyMap<number, string>
   /** A password that both sides of every link must prove to know. None if it is absent or empty. */
   readonly secret?: Uint8Array | undefined
-  /** Other encodings of `secret`, and those of a second secret. A link may use any of them. */
+  /** Further secrets that a peer may have. A link may use any of them. */
   readonly otherSecrets?: readonly Uint8Array[] | undefined
   /**
    * Encrypts all links over TCP, and both sides must show certificates for their hosts. Needs `ca`.

@@ -28,7 +28,7 @@ import {
 } from '../../../lib/app/api/request-body.js'
 import { checkText, shortName } from '../../../lib/app/api/short-name.js'
 import { StateWarning } from '../../../lib/app/api/state-limit.js'
-import { decodeUserText, tidyText, withoutLastBreak } from '../../../lib/app/api/user-text.js'
+import { decodeUserText } from '../../../lib/app/api/user-text.js'
 import { checkValueSize } from '../../../lib/app/api/value-size.js'
 import { warningsOf } from '../recipes/fake-session.js'
 
@@ -304,19 +304,10 @@ test('a session shorter than two election timeouts causes a warning only across 
   ])
 })
 
-test('a text file is read in the encoding that its byte order mark names', (t) => {
-  const rows = [
-    [0xff, 0xfe, 0x61, 0],
-    [0xfe, 0xff, 0, 0x61],
-    [0xef, 0xbb, 0xbf, 0x61],
-    [0xff, 0x61],
-    [0x61, 0xfe],
-    [0xfe, 0x61],
-    [0x61, 0xff],
-  ]
-  t.deepEqual(rows.map((bytes) => decodeUserText(Buffer.from(bytes)) ?? '-').join(''), 'aaa----')
-  t.is(tidyText(Buffer.from(' a \r\n\n b\rc\n')), 'a\nb\nc')
-  t.is(withoutLastBreak(Buffer.from('a\n\n\r\n')), 'a\n\n')
+test('a text file is UTF-8 with or without a byte order mark, and nothing else', (t) => {
+  for (const text of ['aé', '\ufeffaé']) t.is(decodeUserText(Buffer.from(text)), 'aé')
+  t.is(decodeUserText(Buffer.from('aé', 'latin1')), undefined)
+  for (const text of ['a', '\ufeffa']) t.is(decodeUserText(Buffer.from(text, 'utf16le')), undefined)
 })
 
 test('without fake timers, deferred work shares a tick and needs no turn of the event loop', async (t) => {

@@ -30,10 +30,8 @@ test('a file contains the same znodes in each text encoding, with each kind of l
   ])
   for (const end of ['\r\n', '\r', ' \t\n', '\n\uFEFF']) {
     const text = `\uFEFF${LINES.join(end)}${end}${end}`
-    const wide = Buffer.from(text, 'utf16le')
-    for (const bytes of [Buffer.from(text), wide, Buffer.from(wide).swap16()]) {
-      for (const size of [1, 7, 1000]) t.deepEqual(await parseTree('f', cutAt(bytes, size)), clean)
-    }
+    for (const size of [1, 7, 1000])
+      t.deepEqual(await parseTree('f', cutAt(Buffer.from(text), size)), clean)
   }
 })
 
@@ -74,9 +72,11 @@ test('a wrong line is refused briefly, with its file and number', async (t) => {
   const text = '{"path":"/a"}\n{"path":"/k\u00e4se"}\n'
   const message = /^f:2: the line is not UTF-8/
   await t.throwsAsync(parseTree('f', [Buffer.from(text, 'latin1')]), { message })
-  const half = Buffer.from(`\uFEFF${text.replace('ä', '\ud83e')}`, 'utf16le')
-  await t.throwsAsync(parseTree('f', [half]), { message })
-  await t.throwsAsync(parseTree('f', [Buffer.from(text, 'utf16le')]), { message: /UTF-16 with/ })
+  for (const wide of [text, `\uFEFF${text}`]) {
+    await t.throwsAsync(parseTree('f', [Buffer.from(wide, 'utf16le')]), {
+      message: /^f:1: the line is not UTF-8 .*UTF-16/,
+    })
+  }
 })
 
 test('endless input is refused at its first wrong line, or at the limit of a line', async (t) => {

@@ -20,7 +20,6 @@ import { QUEUE } from '../../../lib/cli/resources/queue.js'
 import { checkNoIgnoredVariables, notesOnVariables } from '../../../lib/cli/serve/environment.js'
 import { clientTls, memberTls } from '../../../lib/cli/serve/tls-flags.js'
 import { parseDuration } from '../../../lib/cli/times.js'
-import { parseEnv } from '../../../lib/cli/workers/env-syntax.js'
 import {
   directoryOf,
   nameOf,
@@ -52,6 +51,8 @@ test('numbers, sizes and durations are accepted up to their limits', (t) => {
     '2h': 7_200_000,
     '24d': 2_073_600_000,
     '0.0016s': 2,
+    '1M': 60_000,
+    '5 min': 300_000,
   }
   for (const [text, ms] of Object.entries(durations)) t.is(parseDuration('--t', text), ms)
   t.is(parseDuration('--t', '1.5', 0, { bareUnit: 's' }), 1500)
@@ -79,7 +80,7 @@ test('a wrong value is refused with what was expected', async (t) => {
   const size = 'expected a size of at least 16M, as in 500M or 1.5G'
   const acl = 'expected SCHEME:ID:PERMS, where PERMS consists of letters from cdrwa'
   await refuses(t, [
-    ...['', '1.5', '-1s', '1sx', '1w'].map(
+    ...['', '1.5', '-1s', '1sx', '1 mo', '1h30m'].map(
       (text) =>
         [() => parseDuration('--t', text), `--t ${text}: expected ${form}; ${bare} ms`] as const,
     ),
@@ -332,45 +333,6 @@ test('ACLs and data are read and printed as in the shell of ZooKeeper', (t) => {
     code: 'BAD_DATA',
     message: 'the data is not UTF-8 (try --encoding hex, base64 or raw)',
   })
-})
-
-test('each line of an env file gives its value, or a warning with its number', (t) => {
-  const ignored = 'is ignored: expected NAME=value, or a comment after #'
-  const after = 'has text after the closing quote of its value, which is ignored'
-  const rows: [text: string, value: string | undefined, warning?: string][] = [
-    ['export A = b c # d', 'b c'],
-    ['A: b', undefined, `line 1 ${ignored}`],
-    ['A=', ''],
-    ['A="b\\nc" # d', 'b\nc'],
-    ["A='b\\n#c'", 'b\\n#c'],
-    ['A=`b\r\nc`\rx', 'b\nc', `line 3 ${ignored}`],
-    ['A=b\nA: c', 'b', `line 2 ${ignored}`],
-    [' # A=b\n\n', undefined],
-    [
-      'A=b#c',
-      'b',
-      'line 1 is cut at a #, which begins a comment. To keep it, put the value in quotes',
-    ],
-    ['A="b";', 'b', `line 1 ${after}`],
-    ['A="b\nc" d', 'b\nc', `line 1 ${after}`],
-    ['A="b"c"', 'b"c'],
-    [
-      'A="b',
-      '"b',
-      'line 1 has no closing quote, so its value begins with the quote and ends with the line',
-    ],
-    [
-      'A="b" c # d',
-      '"b" c',
-      'line 1 has text after a closing quote, so the quotes are part of its value',
-    ],
-  ]
-  for (const [text, value, ...warnings] of rows)
-    t.deepEqual(
-      parseEnv(text),
-      { variables: new Map(value === undefined ? [] : [['A', value]]), warnings },
-      text,
-    )
 })
 
 test('an error gets the exit code, the code and the number that scripts test', (t) => {

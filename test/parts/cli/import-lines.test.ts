@@ -65,7 +65,7 @@ test('a wrong line of an export is named with its place and its fault', async (t
   t.like(await parseTree('f', [Buffer.from(line)]), [limits])
 })
 
-test('lines are the same in each encoding, wherever the input is cut', async (t) => {
+test('lines are the same wherever the input is cut', async (t) => {
   const read = async (bytes: Buffer, bytesMax = 99): Promise<string[]> => {
     const found = []
     for await (const line of linesOf(
@@ -76,12 +76,7 @@ test('lines are the same in each encoding, wherever the input is cut', async (t)
     return found
   }
   const text = '\ufeffa\r\n😀\r\rb\n\nc'
-  for (const bytes of [
-    Buffer.from(text),
-    Buffer.from(text, 'utf16le'),
-    Buffer.from(text, 'utf16le').swap16(),
-  ])
-    t.deepEqual(await read(bytes), ['\ufeffa', '😀', '', 'b', '', 'c'])
+  t.deepEqual(await read(Buffer.from(text)), ['a', '😀', '', 'b', '', 'c'])
   t.deepEqual(await read(Buffer.from('ab\nabc\na'), 2), ['ab', 'the line is longer than 2 bytes'])
   t.deepEqual(await read(Buffer.from('a')), ['a'])
   for (const bytes of [
@@ -91,7 +86,7 @@ test('lines are the same in each encoding, wherever the input is cut', async (t)
     Buffer.of(255, 254, 0, 0xdc),
   ])
     t.deepEqual(await read(bytes), [
-      'the line is not UTF-8 text, nor UTF-16 with a byte order mark',
+      'the line is not UTF-8 text. If it is in UTF-16 or Latin-1, save it as UTF-8',
     ])
 })
 

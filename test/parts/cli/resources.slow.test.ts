@@ -169,11 +169,9 @@ for (const flag of ['--dir', '--connect']) {
     t.regex((await run('set /settings/flags {on:true}')).stderr, /not JSON/)
     t.regex((await run('create /settings/more {')).stderr, /not JSON/)
     t.like(await json('settings'), [{ name: 'flags', unreadable: 'BAD_DATA' }, { name: 'more' }])
-    for (const encoding of ['utf8', 'utf16le'] as const) {
-      const file = Buffer.from(`\uFEFF"${encoding}"\r\n`, encoding)
-      t.like(await vivarium(['settings', 'flags', 'set', '-', ...place], file), { code: 0 })
-      await eventually('the service has it', () => flags.value === encoding)
-    }
+    const file = Buffer.from('\uFEFF"saved"\r\n')
+    t.like(await vivarium(['settings', 'flags', 'set', '-', ...place], file), { code: 0 })
+    await eventually('the service has it', () => flags.value === 'saved')
     await json('settings flags reset --yes')
     await eventually('the initial value counts', () => flags.value === 0)
   })

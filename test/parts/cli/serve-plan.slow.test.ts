@@ -1,11 +1,11 @@
 // The files of `serve` are read as people save them, and its options supply what a zoo.cfg lacks.
-import { generateKeyPairSync } from 'node:crypto'
 import { truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
-import { formsOfSecret } from '../../../lib/app/join/secret.js'
+import { fingerprintsOf } from '../../../lib/app/archive/fingerprint.js'
+import { checkJoinOptions } from '../../../lib/app/join/join-options.js'
 import { targetsOf } from '../../../lib/cli/connection/server-socket.js'
-import { readPassphrase, readSecret } from '../../../lib/cli/serve/config-files.js'
+import { readSecret } from '../../../lib/cli/serve/config-files.js'
 import { planFromFlags, planFromZooCfg } from '../../../lib/cli/serve/serve-plan.js'
 import type { ServeFlags, ServePlan } from '../../../lib/cli/serve/serve-plan.js'
 import { sizeOf } from '../../../lib/shell/directory/ensemble-file.js'
@@ -27,55 +27,54 @@ function plan(t: ExecutionContext, lines: string | Uint8Array, flags: ServeFlags
 /** The text as editors and shells save it. */
 function variantsOf(text: string): Buffer[] {
   const windows = `\ufeff${text.replaceAll('\n', '\r\n')}\r\n`
-  const wide = Buffer.from(windows, 'utf16le')
   const texts = [text, `${text}\n`, `${text} \n`, `${text}\n\n`, `\n\t${text}`, windows]
-  return [...texts.map((each) => Buffer.from(each)), wide, Buffer.from(wide).swap16()]
+  return texts.map((each) => Buffer.from(each))
 }
 
 const ALONE = 'dataDir=/nowhere\nclientPort=1\n'
 const SERVERS = `initLimit=1\nsyncLimit=1\nserver.1=a:1:2;3\nserver.2=b:4:5:observer\n`
 
-function formsOf(bytes: Uint8Array | undefined, isFromFile: boolean): Buffer[] {
-  const { secret = [], otherSecrets } = formsOfSecret(bytes, isFromFile)
-  return [secret, ...otherSecrets].map((form) => Buffer.from(form))
+const BINARY = Buffer.of(0x80, 0x0a, 0xfe, 0x20)
+
+function secretOf(secret: Uint8Array): Uint8Array | undefined {
+  return checkJoinOptions({ dir: 'd', secret }).secret
 }
 
-test('a secret is the same however it was saved, and the forms of earlier releases are kept', (t) => {
-  for (const text of ['sécret', 'two\nlines']) {
-    for (const bytes of variantsOf(text)) {
-      const [tidy, trimmed] = [text, bytes.toString().replace(/\r?\n$/, '')]
-      const distinct = (...forms: (string | Buffer)[]): Buffer[] => {
-        const texts = new Set(forms.map((form) => Buffer.from(form).toString('hex')))
-        return [...texts].map((hex) => Buffer.from(hex, 'hex'))
-      }
-      t.deepEqual(formsOf(readSecret(file(t, bytes)).secret, true), distinct(tidy, trimmed, bytes))
-      t.deepEqual(formsOf(bytes, false), distinct(bytes, tidy))
-    }
+test('a secret is the same for the command and for `join`, however it was saved', (t) => {
+  const check = (saved: Buffer, expected: Buffer): void => {
+    for (const secret of [readSecret(file(t, saved)).secret, secretOf(saved)])
+      t.deepEqual(Buffer.from(secret!), expected)
   }
-  t.throws(() => readSecret(file(t, '\ufeff \r\n')), { message: /is empty$/ })
-  const flags = { 'secret-file': file(t, 's \n') }
-  for (const each of [plan(t, ALONE, flags), planFromFlags({ dir: 'd', ...flags })])
-    t.deepEqual([each.join.secret, each.internals.isSecretFromFile], [Buffer.from('s \n'), true])
+  for (const text of ['sécret', 'two\nlines'])
+    for (const bytes of variantsOf(text)) check(bytes, Buffer.from(text))
+  check(BINARY, BINARY)
 })
 
-test('`join` accepts no weaker form of a secret that is not text, or is only white space', (t) => {
-  for (const bytes of [Buffer.of(0x80, 0x0a, 0xfe, 0x20), Buffer.from(' \n')])
-    t.deepEqual(formsOf(bytes, false), [bytes])
-})
-
-test('white space around the password of a key counts only if the key needs it', (t) => {
-  const { privateKey } = generateKeyPairSync('ed25519')
-  for (const passphrase of ['word', 'word ']) {
-    const pem = privateKey.export({ type: 'pkcs8', format: 'pem', cipher: 'aes128', passphrase })
-    t.is(readPassphrase(file(t, 'word \n'), file(t, pem)), passphrase)
+test('a secret that is blank or in UTF-16 is refused', (t) => {
+  for (const [bytes, reason] of [
+    [Buffer.from('\ufeff \r\n'), 'is empty'],
+    [Buffer.from('word', 'utf16le'), 'is text in UTF-16: save it as UTF-8'],
+    [Buffer.from('\ufeffword', 'utf16le').swap16(), 'is text in UTF-16: save it as UTF-8'],
+  ] as const) {
+    const path = file(t, bytes)
+    t.throws(() => readSecret(path), { message: `the secret in ${path} ${reason}` })
+    t.throws(() => secretOf(bytes), { code: 'BAD_ARGUMENTS', message: `option 'secret' ${reason}` })
   }
 })
 
-test('a zoo.cfg is the same in UTF-8 and UTF-16, and other bytes get their reason', (t) => {
+test('a secret has the fingerprint that existing archives store', (t) => {
+  const secrets = [Buffer.from(' two \r\nlines\r\n'), BINARY]
+  t.deepEqual(
+    secrets.map((each) => fingerprintsOf(secretOf(each))[0]),
+    ['fingerprint-b0bc', 'fingerprint-36c8'],
+  )
+})
+
+test('a zoo.cfg is the same however it was saved in UTF-8, and other bytes get their reason', (t) => {
   const clean = plan(t, ALONE)
   for (const bytes of variantsOf(ALONE)) t.deepEqual(plan(t, bytes), clean)
-  t.deepEqual(plan(t, Buffer.from(`# é\n${ALONE}`, 'latin1')), clean)
-  t.throws(() => plan(t, Buffer.from(ALONE, 'utf16le')), { message: /UTF-16 without a byte order/ })
+  for (const bytes of [Buffer.from(`# é\n${ALONE}`, 'latin1'), Buffer.from(ALONE, 'utf16le')])
+    t.throws(() => plan(t, bytes), { code: 'USAGE', message: /file is not UTF-8 text/ })
 })
 
 test('oversized input is refused with a short message', async (t) => {

@@ -20,7 +20,7 @@ function defined(options: unknown): unknown {
 
 test('each flag of `serve` reaches the replica, the gateway or the admin server', (t) => {
   const dir = temporaryDirectory(t)
-  const internals = { bounds: { containerIntervalMs: 60_000 }, isSecretFromFile: true }
+  const internals = { bounds: { containerIntervalMs: 60_000 } }
   t.deepEqual(defined(planFromFlags({ dir })), {
     join: { dir },
     gateway: { port: 2181, enforceQuota: false },

@@ -73,8 +73,7 @@ test('with --admin-port, health and metrics are served on that port', async (t) 
 
 test('the console can require a token from a file, and can be allowed to write', async (t) => {
   const file = join(temporaryDirectory(t), 'token')
-  // PowerShell writes files in this encoding.
-  writeFileSync(file, Buffer.from('\ufeff open sesame \r\n', 'utf16le'), { mode: 0o644 })
+  writeFileSync(file, '\ufeff open sesame \r\n', { mode: 0o644 })
   const options = ['--admin-port', '0', '--admin-token-file', file, '--admin-write']
   const { child, address } = await serve(t, ['--dir', temporaryDirectory(t), ...options])
   t.true(child.stderr.includes(`${file} can be read by other users`))

@@ -248,16 +248,16 @@ test('`backup` shows its progress only on a terminal, and erases it at the end',
   t.is((await written(false, run))[1], '')
 })
 
-test('a JSON value on standard input is UTF-8 or UTF-16, of at most 16 MiB', async (t) => {
+test('a JSON value on standard input is UTF-8, of at most 16 MiB', async (t) => {
   const { stdin } = process
   t.teardown(() => void Object.defineProperty(process, 'stdin', { value: stdin }))
   const parse = (...chunks: Buffer[]): Promise<unknown> => {
     Object.defineProperty(process, 'stdin', { value: chunks, configurable: true })
     return parseJsonArgument('-')
   }
-  t.is(await parse(Buffer.from('\ufeff"é"', 'utf16le')), 'é')
+  t.is(await parse(Buffer.from('\ufeff"é"')), 'é')
   await t.throwsAsync(parse(Buffer.of(255)), {
-    message: 'the value is not text: expected JSON in UTF-8',
+    message: /^standard input is not UTF-8 text/,
   })
   await t.throwsAsync(parse(Buffer.from('secret')), {
     message: 'the value is not JSON, so nothing was stored',

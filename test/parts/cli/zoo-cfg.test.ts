@@ -40,7 +40,6 @@ const PROPERTIES: readonly (readonly [string, string, readonly (readonly [string
   ],
   ['a line that goes on into the end', 'a=b\\', [['a', 'b']]],
   ['what looks like a comment in a line that goes on', 'a=b\\\n#c', [['a', 'b#c']]],
-  ['a comment after a lone backslash', '\\\n#a=b\nc=d', [['c', 'd']]],
   ['a comment does not go on', '# a\\\nb=c', [['b', 'c']]],
   ['escaped signs in a key', 'a\\=b\\:c\\ d=e', [['a=b:c d', 'e']]],
   ['escapes', 'a=\\t\\n\\r\\f\\\\\\q\\u0041', [['a', '\t\n\r\f\\qA']]],
@@ -68,9 +67,14 @@ for (const [what, text, expected] of PROPERTIES) {
   })
 }
 
-test('a malformed character escape is refused with its line', (t) => {
+test('a Windows path with single backslashes is refused with its line', (t) => {
+  for (const path of ['C:\\zk\\temp', 'd\\:\\zk'])
+    t.throws(() => parseProperties(`a=1\ndataDir=${path}`), { message: /^line 2 .* with \/ or/ })
+})
+
+test('a malformed character escape is refused, and shown', (t) => {
   const error = t.throws(() => parseProperties('a=1\nb=\\u12g4'), { instanceOf: Failure })
-  t.regex(error?.message ?? '', /^line 2: .*\\u12g4/)
+  t.regex(error?.message ?? '', /^malformed .*\\u12g4/)
 })
 
 const LINE: Omit<ServerLine, 'id' | 'host' | 'quorumPort' | 'electionPort'> = {

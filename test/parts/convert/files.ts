@@ -2,7 +2,7 @@
  * Writes snapshots and logs in the formats of Apache ZooKeeper, for states that a real server makes
  * only by chance.
  */
-import { adler32 } from '../../../lib/app/convert/adler.js'
+import adler32 from 'adler-32'
 import { CONTAINER_OWNER, ZooKeeperTree } from '../../../lib/app/convert/zookeeper-tree.js'
 import type { Change, LoggedTxn, ZooKeeperZnode } from '../../../lib/app/convert/zookeeper-tree.js'
 import type { Long } from '../../../lib/shell/jute/long.js'
@@ -75,7 +75,10 @@ export function snapshotOf(
 
 /** Appends the checksum of all bytes. */
 export function sealed(content: Buffer): Buffer {
-  return Buffer.concat([content, bytesOf((to) => [to.long(adler32(content)), to.ustring('/')])])
+  return Buffer.concat([
+    content,
+    bytesOf((to) => [to.long(adler32.buf(content) >>> 0), to.ustring('/')]),
+  ])
 }
 
 export function logOf(txns: readonly LoggedTxn[]): Buffer {
@@ -87,7 +90,7 @@ export function logOfBytes(txns: readonly Buffer[]): Buffer {
     to.bytes(Buffer.from('ZKLG\0\0\0\x02', 'latin1'))
     to.long(0)
     for (const bytes of txns) {
-      to.long(adler32(bytes))
+      to.long(adler32.buf(bytes) >>> 0)
       to.buffer(bytes)
       to.bytes(Buffer.from('B'))
     }

@@ -214,6 +214,7 @@ test('a Snappy block must fill its size exactly, from bytes that it has', (t) =>
     [5, ...ab, 1, 2],
     [6, ...ab, 1],
     [23],
+    [5, 0xfc, 0xfa, 0xff, 0xff, 0xff],
     [128, 128, 128, 128, 128, 0],
   ])
     t.throws(() => unpack(block), { message: 'a block of its Snappy compression is invalid' })

@@ -9,7 +9,7 @@ import { checkAttachOptions, checkJoinOptions } from '../../../lib/app/join/join
 import { LostQuorumWarning } from '../../../lib/app/join/lost-quorum-warning.js'
 import { reconfigure } from '../../../lib/app/join/reconfigure.js'
 import { ReplicaReports } from '../../../lib/app/join/replica-reports.js'
-import { acceptSecretIn, formsOfSecret } from '../../../lib/app/join/secret.js'
+import { acceptSecretIn } from '../../../lib/app/join/secret.js'
 import { StallWarnings } from '../../../lib/app/join/stall-warnings.js'
 import { prepareInstance } from '../../../lib/app/join/start-instance.js'
 import { lostQuorumOf } from '../../../lib/core/protocol/lost-quorum.js'
@@ -69,10 +69,7 @@ test('each wrong option of join has a message that names it and what is expected
       { acceptSecret: 'b' },
       "option 'acceptSecret' is a second secret, but option 'secret' is missing",
     ],
-    [
-      { secret: 'a', acceptSecret: ' \n' },
-      "option 'acceptSecret' must be a secret, but has only blanks",
-    ],
+    [{ secret: 'a', acceptSecret: ' \n' }, "option 'acceptSecret' is empty"],
     [{ autoRestore: true }, "option 'autoRestore' needs option 'archive'"],
     [
       { ...LISTED, autoRestore: true, archive: 'a' },
@@ -219,22 +216,7 @@ test('TLS replaces the secret of instances only if it is required and proves one
   })
 })
 
-test('a secret is accepted with and without the blanks around it', (t) => {
-  const forms = (isFromFile: boolean): string[] => {
-    const { secret, otherSecrets } = formsOfSecret(
-      Buffer.from(' a\n'),
-      isFromFile,
-      Buffer.from('b'),
-    )
-    return [secret!, ...otherSecrets].map((form) => Buffer.from(form).toString())
-  }
-  t.deepEqual(
-    [forms(true), forms(false)],
-    [
-      ['a', ' a', ' a\n', 'b'],
-      [' a\n', 'a', 'b'],
-    ],
-  )
+test('a variable for the second secret that has only blanks and quotes counts as unset', (t) => {
   t.deepEqual(
     [undefined, ` "'`, '"x"'].map((value) => acceptSecretIn({ VIVARIUM_ACCEPT_SECRET: value })),
     [undefined, undefined, '"x"'],

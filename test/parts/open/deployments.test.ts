@@ -43,8 +43,8 @@ test('each variable gives its option, unless the program has set that', (t) => {
   ]
   for (const name of ['listen', 'advertise', 'name', 'zone'])
     rows.push([{ [name.toUpperCase()]: 'a' }, name, 'a', 'b', instance])
-  for (const [at, AUTO_RESTORE] of ['1', 'True', 'yes', 'ON', '0', 'False', 'no', 'OFF'].entries())
-    rows.push([{ AUTO_RESTORE }, 'autoRestore', at < 4, at >= 4])
+  for (const [at, AUTO_RESTORE] of ['true', 'false'].entries())
+    rows.push([{ AUTO_RESTORE }, 'autoRestore', at === 0, at !== 0])
   for (const [values, option, value, given, others] of rows) {
     t.like(deployment(values, others), { options: { [option]: value } })
     t.like(deployment(values, { ...others, [option]: given }), { options: { [option]: given } })
@@ -102,7 +102,7 @@ test('a near miss or a contradiction is refused with the name of its source', (t
   ]
   for (const SIZE of ['0', '+1', '1.0', '1000000000'])
     rows.push([{ SIZE }, {}, /expected a whole number from 1 on, not "/])
-  for (const AUTO_RESTORE of ['10', '01'])
+  for (const AUTO_RESTORE of ['1', 'yes'])
     rows.push([{ AUTO_RESTORE }, {}, /expected true or false, not "/])
   for (const PEERS of ['{}', `["${first}"]`, `{"1":"${first}","2":2}`])
     rows.push([{ PEERS }, {}, /expected JSON such as \{"1":"tcp:/])
@@ -149,7 +149,7 @@ test('a client warns of each option and variable for backups', (t) => {
     "option 'autoRestore'",
     'VIVARIUM_ARCHIVE',
   ])
-  t.deepEqual(warned({ AUTO_RESTORE: '1' }, { archive: '/a' }), [
+  t.deepEqual(warned({ AUTO_RESTORE: 'true' }, { archive: '/a' }), [
     "option 'archive'",
     'VIVARIUM_AUTO_RESTORE',
   ])

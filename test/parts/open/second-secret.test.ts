@@ -36,6 +36,9 @@ test('serve reads a second secret, with and without a zoo.cfg', (t) => {
     planFromFlags({ ...flags, 'secret-file': file('new') }),
     planFromZooCfg(config, flags),
   ])
-    t.deepEqual([plan.join.secret, plan.join.acceptSecret].map(String), ['new', 'old'])
+    t.deepEqual(
+      [plan.join.secret, plan.join.acceptSecret].map((each) => Buffer.from(each!).toString()),
+      ['new', 'old'],
+    )
   t.throws(() => planFromFlags(flags), { message: /needs --secret-file/ })
 })

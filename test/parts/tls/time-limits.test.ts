@@ -70,6 +70,6 @@ test('changed files are read after a second, and each unusable change gets one w
   const start = "the changed TLS files cannot be used, the former ones stay in use: option 'tls.ca'"
   t.deepEqual(
     clock.warnings.map((text) => text.replace(/(?<=ENOENT).*/, '')),
-    [`${start}: ${ca} is not a PEM file`, `${start} cannot be read: ENOENT`],
+    [`${start}: ${ca} is not a PEM file in UTF-8`, `${start} cannot be read: ENOENT`],
   )
 })

@@ -1,7 +1,7 @@
 // Links over TCP with TLS: members with valid certificates are linked, and all others are refused
 // with the reason.
 import { X509Certificate, generateKeyPairSync } from 'node:crypto'
-import { copyFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { readFileSync, copyFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { connect as connectPlainly, type Socket } from 'node:net'
 import { connect, type PeerCertificate } from 'node:tls'
 import anyTest, { type ExecutionContext, type TestFn } from 'ava'
@@ -388,9 +388,11 @@ test('a key of another type than its certificate is refused', (t) => {
   })
 })
 
-test('a PEM file may be in UTF-16', (t) => {
+test('a PEM file is refused if it is in UTF-16, even in part', (t) => {
   const { cert, key } = issued.get(1)!
   const wide = `${authority.dir}/wide.pem`
   writeFileSync(wide, `\ufeff${authority.text(cert)}`.replaceAll('\n', '\r\n'), 'utf16le')
-  t.notThrows(() => checkTls({ cert: wide, key }))
+  t.throws(() => checkTls({ cert: wide, key }), { message: /wide\.pem is not a PEM file in UTF-8/ })
+  const ca = Buffer.concat([Buffer.from(authority.text(cert)), readFileSync(wide)])
+  t.throws(() => checkTls({ cert, key, ca }), { message: /'tls.ca' is not a PEM file in UTF-8/ })
 })

@@ -84,6 +84,8 @@ test('an address is in a range if it begins with the same bits', (t) => {
     ['nobody', '0.0.0.0/0', false],
     ['', '::/0', false],
     ['10.1.2.3', 'everywhere', false],
+    ['192.168.1.10', '192.168.001.010', true],
+    ['192.168.1.8', '192.168.001.010', false],
   ] as const) {
     t.is(isIpWithin(address, range), isIn, `${address} in ${range}`)
     t.is(mayDo([entry(ALL, 'ip', range)], READ, [{ scheme: 'ip', id: address }]), isIn)
