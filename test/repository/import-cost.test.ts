@@ -57,6 +57,19 @@ test('importing vivarium loads neither the replica nor its storage before somebo
   )
 })
 
+test('the library, its thread, a worker’s preload and the start of a command load no parser', (t) => {
+  const files = [
+    ...loadedWith(resolve(lib, 'index.js'), true),
+    ...loadedWith(resolve(lib, 'cluster/worker.js'), true),
+    ...loadedWith(resolve(lib, 'cli/index.js'), false),
+  ]
+  const parser = /(from |\()'(adler-32|dotenv|ms|properties-file\/parser)'/
+  t.deepEqual(
+    files.filter((file) => parser.test(readFileSync(resolve(lib, file), 'utf8'))),
+    [],
+  )
+})
+
 /** Finds the names of what differs between two copies of a module. */
 const IDENTITIES = [
   /\binstanceof (?!ZooKeeperError\b)(\w+)/g,

@@ -162,7 +162,7 @@ test('the control socket follows the directory that the workers open', async (t)
 
 test('`start` logs steps and notices, and a signal makes even a failed start a success', async (t) => {
   const { root, stage, workers, begin } = site(t)
-  writeFileSync('.env', 'A=b#c')
+  writeFileSync('.env', 'PATH=other')
   writeFileSync('1.db', '')
   process.on('warning', () => t.fail('the listener of Node prints plain text'))
   begin(Promise.resolve(), { json: true, dir: '.', dotenv: '.env' }, true)
@@ -173,7 +173,7 @@ test('`start` logs steps and notices, and a signal makes even a failed start a s
   process.stderr.emit('error', new Error('EPIPE'))
   stage.emit('SIGTERM')
   const notes = [
-    `${root}/.env: line 1 is cut at a #, which begins a comment. To keep it, put the value in quotes`,
+    `the environment of vivarium start overrides PATH of ${root}/.env`,
     `started ${root}/app.js in 1 worker, with the directory ${root}`,
     'cutOff',
     'worker 1: process 10 is stopping',

@@ -19,7 +19,7 @@ test('a wrong option of TLS is named with what it must be', (t) => {
     [checkClientTls, { cert: PEM }, "'tls.key' is missing"],
     [checkTls, { ...PAIR, crl: PEM }, "'tls.crl' needs 'tls.ca'"],
     [checkTls, { cert: '' }, `'tls.cert' ${source}`],
-    [checkTls, { ca: Buffer.from('a') }, `'tls.ca' ${source}`],
+    [checkTls, { ca: Buffer.from('a') }, "'tls.ca' is not a PEM file in UTF-8"],
     [
       checkTls,
       { ...PAIR, key: PEM.slice(0, 20) },
