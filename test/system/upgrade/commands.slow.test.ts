@@ -9,7 +9,7 @@ const OF_ZNODES = [
 const OF_RECIPES = [['store', 'kept', 'set', 'a', '2']]
 
 for (const release of ['old', 'new'] as const)
-  test(`a ${otherThan(release)} command changes nothing at the ${release} primary`, async (t) => {
+  test(`the ${otherThan(release)} commands change nothing at the ${release} primary`, async (t) => {
     const service = new Service(t)
     service.writeProgram(entryOf(release, 'index'))
     const { ask } = await service.start(release)

@@ -57,17 +57,15 @@ export class Service {
     return Child.start(this.#t, path, args, { cwd: this.root }).end(HANG_MS)
   }
 
-  /** Starts a replica with a gateway. The znode `/kept` and the store `kept` have data. */
+  /** Starts a replica with a gateway. It has the znode `/kept`. */
   async serve(release: Release, dir = this.data, port?: number) {
     port ??= await freePorts(1)
     const server = this.run(`
-      import { join, open } from '${entryOf(release, 'index')}'
+      import { join } from '${entryOf(release, 'index')}'
       import { serve } from '${entryOf(release, 'gateway')}'
       const session = await join({ dir: ${JSON.stringify(dir)}, resume: true })
-      const shared = await open({ session })
-      await shared.store('kept').set('a', 1)
       await session.createPath('/kept', 'a')
-      await serve(shared, { port: ${port}, host: '127.0.0.1' })
+      await serve(session, { port: ${port}, host: '127.0.0.1' })
       console.log('serves')`)
     await server.said('serves', HANG_MS)
     return { server, port, address: `127.0.0.1:${port}` }
