@@ -131,12 +131,12 @@ onUnix(
     const note = 'note: at a reload of app, memory is short'
     t.deepEqual(await printed((output) => listWorkers({ dir, timeout }, output)), [
       `NAME  WORKER  PID  STATE  UPTIME  RESTARTS  MEMORY  GROWTH  LOOP DELAY  RELEASE
-app        1   10  ready  2m             0  32M     +1M     1999ms      /r
+app        1   10  ready  2m             0  32M     +1M     2s          /r
 app        2   10  ready  2d             3  32M     -2M     0ms         /r
 app        2  -    ready  -              3  -       -       -           -
 
 worker 2 of app is sick: it hangs
-worker 2 of app was last restarted 119s ago, after SIGKILL
+worker 2 of app was last restarted 2m ago, after SIGKILL
 `,
       note,
       '1',
