@@ -70,8 +70,33 @@ export async function parseJsonArgument(arg: string): Promise<unknown> {
   } catch (error) {
     if (error instanceof Failure) throw error
     // The parser's message quotes the value, which may contain a secret.
-    const where = / at position \d+/.exec(reasonOf(error))?.[0] ?? ''
+    const position = / at position (\d+)/.exec(reasonOf(error))?.[1] ?? findUnexpectedToken(text)
     const hint = isInput ? '' : `. A shell needs quotes around it, as in '{"on":true}' or '"text"'`
-    throw usageFailure(`the value is not JSON${where}, so nothing was stored${hint}`)
+    throw usageFailure(
+      `the value is not JSON at position ${position}, so nothing was stored${hint}`,
+    )
+  }
+}
+
+/**
+ * Node gives no position for an unexpected token, as in `{"on": True}`. The position is the length
+ * of the longest prefix without that error.
+ */
+function findUnexpectedToken(text: string): number {
+  let [low, high] = [0, text.length]
+  while (low < high) {
+    const middle = Math.ceil((low + high) / 2)
+    if (hasUnexpectedToken(text.slice(0, middle))) high = middle - 1
+    else low = middle
+  }
+  return low
+}
+
+function hasUnexpectedToken(text: string): boolean {
+  try {
+    JSON.parse(text)
+    return false
+  } catch (error) {
+    return reasonOf(error).endsWith('is not valid JSON')
   }
 }

@@ -259,9 +259,12 @@ test('a JSON value on standard input is UTF-8, of at most 16 MiB', async (t) => 
   await t.throwsAsync(parse(Buffer.of(255)), {
     message: /^standard input is not UTF-8 text/,
   })
-  await t.throwsAsync(parse(Buffer.from('secret')), {
-    message: 'the value is not JSON, so nothing was stored',
-  })
+  const positions = { secret: 0, '{"on": True}': 7, '{"a":1,}': 7, '[1,': 3, '': 0 }
+  for (const [text, position] of Object.entries(positions)) {
+    await t.throwsAsync(parse(Buffer.from(text)), {
+      message: `the value is not JSON at position ${position}, so nothing was stored`,
+    })
+  }
   const [blanks, digit] = [Buffer.alloc(2 ** 24 - 1, ' '), Buffer.from('1')]
   t.is(await parse(blanks, digit), 1)
   await t.throwsAsync(parse(blanks, digit, digit), {
