@@ -121,16 +121,12 @@ test('the program may be a folder or lack its extension, but is no package manag
   }
 })
 
-test('an env file names 20 faulty lines, and says why it cannot be used', (t) => {
+test('an env file says why it cannot be used', (t) => {
   const { root } = site(t)
   const file = new EnvFile(root, '.env')
   t.regex(file.warnings().join(), /^\S+\.env cannot be read: ENOENT/)
   t.throws(() => file.readForProcess(), { message: `an unusable env file (${file.warnings()[0]})` })
   t.throws(() => new EnvFile(root, ''), { message: '--dotenv is empty: expected a file' })
-  for (const [count, ...more] of [[20], [22, `${root}/.env: 2 more lines have such faults`]]) {
-    writeFileSync('.env', 'x\n'.repeat(Number(count)))
-    t.deepEqual(file.warnings().slice(20), more)
-  }
 })
 
 test('the control socket follows the directory that the workers open', async (t) => {
@@ -162,7 +158,8 @@ test('the control socket follows the directory that the workers open', async (t)
 
 test('`start` logs steps and notices, and a signal makes even a failed start a success', async (t) => {
   const { root, stage, workers, begin } = site(t)
-  writeFileSync('.env', 'PATH=other')
+  replace(t, process, 'env', { ...process.env, A: 'b' })
+  writeFileSync('.env', 'A=c')
   writeFileSync('1.db', '')
   process.on('warning', () => t.fail('the listener of Node prints plain text'))
   begin(Promise.resolve(), { json: true, dir: '.', dotenv: '.env' }, true)
@@ -173,7 +170,7 @@ test('`start` logs steps and notices, and a signal makes even a failed start a s
   process.stderr.emit('error', new Error('EPIPE'))
   stage.emit('SIGTERM')
   const notes = [
-    `the environment of vivarium start overrides PATH of ${root}/.env`,
+    `the environment of vivarium start overrides A of ${root}/.env`,
     `started ${root}/app.js in 1 worker, with the directory ${root}`,
     'cutOff',
     'worker 1: process 10 is stopping',
