@@ -103,8 +103,6 @@ export function describeMessage(message: Message): string {
       return `PING ${message.number}`
     case 'pong':
       return `PING ${message.number} answered`
-    case 'oldestPeer':
-      return `OLDESTPEER ${message.protocol}`
     case 'directLink':
       return `DIRECTLINK ${message.id ?? 'none'}`
     case 'standing':

@@ -40,8 +40,7 @@ export async function writeFingerprint(
 }
 
 /**
- * True if the archive has a fingerprint of a secret that this member lacks. False if it has none,
- * as when release 0.4.0 has written it.
+ * True if the archive has a fingerprint of a secret that this member lacks. False if it has none.
  */
 export function hasOtherSecret({ fingerprints }: ArchiveEnv, names: readonly string[]): boolean {
   const found = names.filter((name) => FINGERPRINT.test(name) && name !== NONE)

@@ -46,6 +46,8 @@ export interface Claim {
   readonly after?: string | undefined
   /** Set by founders: the time of their restore. */
   readonly restoredAt?: number | undefined
+  /** Set if the claim has an older format. No file may be added to its generation then. */
+  readonly isOlder?: boolean | undefined
 }
 
 export interface ArchivedFile {
@@ -63,7 +65,11 @@ export interface ArchivedFile {
 /** The name under which an operator puts a backup into an empty archive. */
 export const FIRST_BACKUP = 'first.backup'
 
-const FORMAT = 1
+/**
+ * The format of claims. It also stands for the format of the generation's backups: a release that
+ * cannot read the newest claim neither restores, saves nor prunes. Format 1 has the same fields.
+ */
+const FORMAT = 2
 const NAME = /^(\d{8})(?:\.claim|-(\d{16})-(\d{13})\.(?:(backup|alive)|ended-(\d+)-of-(\d+)))$/
 const KEPT_NAME = /^\d{8}-\d{16}-\d{13}\.(?:kept|(other-\w+))\.backup$/
 
@@ -184,7 +190,7 @@ export async function readClaim(files: ArchiveFiles, generation: number): Promis
   const name = claimNameOf(generation)
   const { format, service, clusterId, epoch, after, restoredAt } = fieldsIn(await files.read(name))
   if (typeof format === 'number' && format > FORMAT) {
-    const message = `${name} has format ${format}, but this version reads only format ${FORMAT}: upgrade Vivarium`
+    const message = `${name} has format ${format}, but this version reads only formats up to ${FORMAT}: upgrade Vivarium`
     throw new ZooKeeperError('NEWER_FORMAT', message)
   }
   if (typeof service === 'string' && typeof clusterId === 'string' && Number.isInteger(epoch))
@@ -194,6 +200,7 @@ export async function readClaim(files: ArchiveFiles, generation: number): Promis
       epoch: Number(epoch),
       ...(typeof after === 'string' && { after }),
       ...(typeof restoredAt === 'number' && { restoredAt }),
+      ...(format !== FORMAT && { isOlder: true }),
     }
   const message = `${name} is damaged: expected JSON with a service, a cluster id and an epoch`
   throw new ZooKeeperError('DAMAGED', message)

@@ -149,7 +149,7 @@ export class Ownership {
       // The archive has lost generations, or the listing is a stale one from a cache. In the second
       // case the next claim exists already, so creating it fails and the loop lists again.
       const hasShrunk = generation < Math.max(this.#generation, known.generation ?? 0)
-      if (isClaimed && !isBehind && !hasRival && !hasShrunk) {
+      if (isClaimed && !isBehind && !hasRival && !hasShrunk && claim.isOlder !== true) {
         await this.#recordOwned(clusterId, generation, leadership)
         return { listing, claim }
       }
@@ -160,7 +160,7 @@ export class Ownership {
         if (isForeign)
           await this.#takeOver(env, own, isLeading, { listing, owner, backup, activity })
         else if (hasRival) await keep(env, backup, 'a copy of its directory saves there too')
-        if (isForeign || hasRival) after = backup.name
+        if (isForeign || hasRival || owner.isOlder === true) after = backup.name
       }
       const epoch = Math.max(epochOf(own.zxid), listing.lastEpoch, claim?.epoch ?? 0)
       if (!(await createClaim(files, generation + 1, { service, clusterId, epoch, after })))

@@ -27,7 +27,7 @@ const SAVE_MS = 60_000
 const PAUSE_FACTOR = 10
 const WARN_AGAIN_MS = 600_000
 /**
- * Limits the search for outdated `ended` files. Release 0.4.0 may have left thousands, and neither
+ * Limits the search for outdated `ended` files. An archive may have thousands, and neither
  * a heartbeat nor `close` may wait until all are deleted.
  */
 const FILES_CHECKED_MAX = 30
@@ -193,8 +193,7 @@ export class Saver {
     this.#ownership.onHeartbeat(heartbeat)
     await files.create(heartbeat, '')
     if (this.#hasStopped) return
-    // A single voter may keep its epoch across a restart. Delete its old `ended` file now: after
-    // the next backup, founders of 0.4.0 would mistake that file for a clean shutdown. The
+    // A single voter may keep its epoch across a restart. Its old `ended` file is outdated now. The
     // heartbeat is written first, because an older copy of the directory needs one of the two files
     // to notice that it is behind.
     await this.#deleteEndedFiles(

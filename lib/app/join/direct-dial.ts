@@ -90,7 +90,7 @@ class DirectSocket implements DirectConnection {
     if (this.#answer !== undefined) return
     const answer = JSON.parse(text) as Answer
     if ('direct' in answer) this.#events?.onAccepted(answer.direct)
-    else this.#end('the leader runs another release')
+    else this.#end('the leader has refused the link')
   }
 
   #end(reason: string): void {

@@ -10,6 +10,7 @@ import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import type { StalledVoter } from '../../core/replica/view-message.js'
 import { clearTimeout, setTimeout } from '../../shell/time/real-time.js'
 import type { Timer } from '../../shell/time/real-time.js'
+import { checkNoOlderProcess } from '../../shell/directory/format-upgrade.js'
 import { querySocketNameOf } from '../../shell/directory/query-message.js'
 import type { Answer, Query } from '../../shell/directory/query-message.js'
 import { SharedDirectory } from '../../shell/directory/shared-directory.js'
@@ -59,6 +60,7 @@ export class LiveDirectory {
   /**
    * @param dir An absolute path without symbolic links.
    * @throws ZooKeeperError STORAGE if it is unknown whether any replica runs.
+   * @throws ZooKeeperError INCOMPATIBLE_RELEASE if the replicas run an older release.
    */
   static async open(dir: string, waitOptions: Patience = {}): Promise<LiveDirectory> {
     const directory = new SharedDirectory(dir)
@@ -66,7 +68,7 @@ export class LiveDirectory {
     const live = new LiveDirectory(directory, clients)
     let unknown: ZooKeeperError | undefined
     try {
-      const ids = readdirSync(dir).map((name) => Number(/^(\d+)\.look$/.exec(name)?.[1]))
+      const ids = readdirSync(dir).map((name) => Number(/^(\d+)\.ask$/.exec(name)?.[1]))
       for (const id of ids.filter(Number.isInteger).sort((a, b) => a - b)) {
         const path = join(directory.shortName, querySocketNameOf(id))
         const socket = connectTo(path)
@@ -83,6 +85,7 @@ export class LiveDirectory {
         clients.push(client)
       }
       if (unknown !== undefined && clients.length === 0) throw unknown
+      if (clients.length === 0) checkNoOlderProcess(dir)
       return live
     } catch (error) {
       live.close()

@@ -121,7 +121,7 @@ async function choose(
     Promise.all(clients.map(async (client) => ({ client, status: await statusOf(client) })))
   const first = await askAll()
   const silent = clients.filter(({ silence }) => silence !== undefined)
-  // A replica of 0.8.0 counts the txns of its View only once it has given up its leader.
+  // The first answers are outdated after the wait for a silent replica.
   const found = silent.length === 0 ? first : await askAll()
   const newest = Math.max(seen, ...found.map(({ status }) => status?.lastCommitted ?? 0))
   const usable = found.filter(({ client }) => id === undefined || client.id === id)

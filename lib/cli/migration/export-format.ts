@@ -1,5 +1,6 @@
 /**
- * The file format of `vivarium export` and `import`: JSON Lines, with one znode in each line.
+ * The file format of `vivarium export` and `import`: JSON Lines, with a header and then one znode
+ * in each line. A file without a header has format 1, with the same lines for znodes.
  * `ExportLine` is a line as it is written, and `WantedZnode` is a line after parsing and
  * validation. Errors name the file and the line number.
  */
@@ -15,6 +16,11 @@ import { EXIT, Failure } from '../failure.js'
 import type { QuotaLine } from './quota-znodes.js'
 import { linesOf } from '../text-lines.js'
 import type { Chunks } from '../text-lines.js'
+
+const FORMAT = 2
+
+/** The first line of an export. A release that would misread the znodes refuses it. */
+export const EXPORT_HEADER: { readonly exportFormat: number } = { exportFormat: FORMAT }
 
 /**
  * The counters of a znode. A line omits each counter that an import reaches anyway by creating the
@@ -89,7 +95,7 @@ const SHOWN_LENGTH_MAX = 200
  * Parses the lines. Stops reading at the first wrong one.
  *
  * @param name  The name of the file, for messages.
- * @throws Failure (usage) BAD_DATA for the first wrong line.
+ * @throws Failure (usage) BAD_DATA for the first wrong line, or NEWER_FORMAT.
  */
 export async function parseTree(name: string, chunks: Chunks): Promise<readonly WantedZnode[]> {
   const found = new Map<string, WantedZnode>()
@@ -100,7 +106,13 @@ export async function parseTree(name: string, chunks: Chunks): Promise<readonly 
     if ('problem' in line) throw badLine(location, line.problem)
     const text = line.text.trim()
     if (text === '') continue
-    const znode = parseLine(location, text)
+    const value = valueIn(location, text)
+    // Exports can be concatenated, so any line may be a header.
+    if (typeof value === 'object' && value !== null && 'exportFormat' in value) {
+      checkFormat(location, value.exportFormat)
+      continue
+    }
+    const znode = znodeIn(location, value)
     const earlier = found.get(znode.path)
     if (earlier !== undefined)
       throw badLine(location, `${znode.path} is also in ${earlier.location}`)
@@ -122,8 +134,16 @@ export function badLine(location: string, message: string): Failure {
   return new Failure(EXIT.usage, 'BAD_DATA', `${location}: ${message.replaceAll(/\p{Cc}/gu, '?')}`)
 }
 
-function parseLine(location: string, line: string): WantedZnode {
-  const fields = fieldsOf(location, valueIn(location, line), [...OTHER_FIELDS, ...INTEGER_FIELDS])
+function checkFormat(location: string, format: unknown): void {
+  if (format === FORMAT) return
+  if (typeof format !== 'number' || format < FORMAT)
+    throw badLine(location, `"exportFormat" must be ${FORMAT}, not ${shown(format)}`)
+  const message = `${location}: the export has format ${format}, but this version of Vivarium reads only formats up to ${FORMAT}: upgrade Vivarium`
+  throw new Failure(EXIT.usage, 'NEWER_FORMAT', message)
+}
+
+function znodeIn(location: string, value: unknown): WantedZnode {
+  const fields = fieldsOf(location, value, [...OTHER_FIELDS, ...INTEGER_FIELDS])
   return {
     location,
     path: checkedPath(location, fields['path']),

@@ -1,5 +1,5 @@
 /**
- * `vivarium export`: prints a subtree as JSON Lines, one line for each znode, parents first.
+ * `vivarium export`: prints a subtree as JSON Lines: a header, and the znodes, parents first.
  * export-format.ts defines the fields, and `vivarium import` reads them. Ephemeral znodes and
  * `/zookeeper` are omitted. `--plain` also omits versions, sequence counters, quotas and due times.
  */
@@ -26,7 +26,7 @@ import type { QuotaLine } from './quota-znodes.js'
 import { chunksOf, ignoreMissing } from '../commands/read.js'
 import { dueOf, endedFoldersAmong, inQueueOrder, pauseDueOf } from './recipe-times.js'
 import { sequenceOf, subtreeOf } from './subtree.js'
-import { sequenceAfter } from './export-format.js'
+import { EXPORT_HEADER, sequenceAfter } from './export-format.js'
 import type { Counters, ExportLine } from './export-format.js'
 import { openReader } from '../connection/open-reader.js'
 import type { ZnodeReader } from '../connection/znode-reader.js'
@@ -111,6 +111,7 @@ class Export {
         this.#output.note(`quotas are left out: ${QUOTA_PATH} may not be read`)
       this.#quotas = new Map((await ignoreMissing(readQuotas(this.#reader), onDenied))?.quotas)
     }
+    this.#output.result(EXPORT_HEADER, () => `${JSON.stringify(EXPORT_HEADER)}\n`)
     await this.#print(this.#exported([listing]))
     for (const path of this.#quotas.keys()) {
       if (root !== '/' && !path.startsWith(`${root}/`)) continue

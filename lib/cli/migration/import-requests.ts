@@ -3,8 +3,7 @@
  *
  * ZooKeeper's protocol cannot set a znode's version, ACL version or sequence counter. So the import
  * *raises* each counter by repeating a write that increments it, where possible in multis that have
- * no other visible effect on the tree. That works with every release of Vivarium, and with Apache
- * ZooKeeper.
+ * no other visible effect on the tree. That works with Apache ZooKeeper too.
  */
 import { randomBytes } from 'node:crypto'
 import { MULTI_OPERATIONS_MAX } from '../../core/base/limits.js'

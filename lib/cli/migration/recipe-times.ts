@@ -141,7 +141,7 @@ function timeLostBy({ path, wanted: { due, version = 0, data } }: ImportZnode): 
 }
 
 /**
- * Detects an export of release 0.3.0, which sorted items and index entries by name instead of by
+ * Detects an export of format 1 whose items and index entries are sorted by name instead of by
  * creation. Their names end in `<zxid>.<count>`, and in such a file the counts of one producer do
  * not always ascend.
  */

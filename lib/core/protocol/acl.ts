@@ -67,7 +67,7 @@ export const NO_AUTH: readonly Identity[] = Object.freeze([])
 
 /**
  * Marks a request that may exceed the quotas set by ZooKeeper's tools. It is a property of the
- * request, not an identity. But it is sent among the identities, because members of every release
- * accept that field. No access control list can name it.
+ * request, not an identity. But it is sent among the identities, so it needs no field of its own.
+ * No access control list can name it.
  */
 export const QUOTA_EXEMPT: Identity = Object.freeze({ scheme: 'quota', id: 'exempt' })

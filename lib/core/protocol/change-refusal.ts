@@ -1,7 +1,7 @@
 /**
- * The error codes of refused changes of the voters. A refusal is a txn, and members of 0.1.0 cannot
- * read the newer codes. So the log contains an older code instead. A voter change never fails with
- * that older code for any other reason, so `refusalOf` can map it back.
+ * The error codes of refused changes of the voters. A refusal is a txn, and the log has no codes
+ * of its own for them. It contains another code instead, with which a voter change never fails for
+ * any other reason. So `refusalOf` can map it back.
  */
 import type { ErrorCode, TxnErrorCode } from './error-code.js'
 

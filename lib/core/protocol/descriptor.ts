@@ -29,10 +29,7 @@ export const DESCRIPTOR_ADDRESSES_MAX = 16
 export interface NodeDescriptor {
   /** The option `name`. Instances of different services never link. */
   readonly service: string
-  /**
-   * True if `service` comes from the option `name`, and not from the host name in `discover`.
-   * Release 0.3.0 omits it.
-   */
+  /** True if `service` comes from the option `name`, and not from the host name in `discover`. */
   readonly isNamed?: boolean | undefined
   readonly id: number
   /** Tells apart two processes that use one id. */

@@ -61,8 +61,7 @@ export const ERRNO = {
   NO_WATCHER: -121,
   /**
    * The change of members does not fit this ensemble: `size` is for a shared directory, and `add`
-   * and `remove` are for listed members. Or a member runs a release that does not support such
-   * changes.
+   * and `remove` are for listed members.
    */
   RECONFIG_DISABLED: -123,
   /**

@@ -79,7 +79,7 @@ export interface MultiOperation {
 /**
  * Divides a multi into parts, of which each is applied wholly or not at all. The multi itself
  * always succeeds. In its txn, one `check` stands for each failed part, and a successful part has
- * only its writes. A leader of release 0.3.0 or older gets an empty multi instead.
+ * only its writes.
  */
 export interface Parts {
   /** The number of operations in each part. */
@@ -94,8 +94,8 @@ export interface Parts {
   /**
    * Each choice creates one ephemeral, and needs a fencing token of its own
    * (core/replica/leader/tokens.ts). If this is true, the leader writes the token before the data
-   * of that ephemeral, in decimal digits. Otherwise, and with a leader up to 0.7.0, the tokens of n
-   * choices are the multi's zxid and the n − 1 zxids before it.
+   * of that ephemeral, in decimal digits. Otherwise the tokens of n choices are the multi's zxid
+   * and the n − 1 zxids before it.
    */
   readonly writesTokens?: boolean | undefined
 }

@@ -17,8 +17,7 @@ export const TTL_MS_MAX: number = 2 ** 40 - 1
 /**
  * Marks an *implicit parent*: a znode that a recipe has created only to hold its own znodes. The
  * leader deletes it like a container, unless its data or its ACL was ever set. It is encoded as a
- * TTL of 34 years, so that members of older releases can store it. They keep such a znode, whereas
- * they could not decode a new kind of znode. Use the three functions below to write and read it.
+ * TTL of 34 years. Use the three functions below to write and read it.
  */
 export const IMPLICIT_PARENT: Retention = TTL_MS_MAX - 4095
 

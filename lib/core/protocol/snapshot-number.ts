@@ -4,16 +4,10 @@
  * at a time, so that is unambiguous.
  */
 
-/**
- * The ids would suffice up to 2²¹ − 1. But after a rollback, 0.4.0 counts on from the highest
- * number that the database has.
- */
+/** The ids would suffice up to 2²¹ − 1, which leaves room for stored numbers above this one. */
 export const SNAPSHOT_NUMBER_MAX: number = 2 ** 20
 
-/**
- * Returns the number of the next snapshot. `number` may be above the maximum in a database of an
- * earlier release.
- */
+/** Returns the number of the next snapshot. A stored `number` may be above the maximum. */
 export function snapshotAfter(number: number): number {
   return number >= SNAPSHOT_NUMBER_MAX ? 1 : number + 1
 }

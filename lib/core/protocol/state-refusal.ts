@@ -1,8 +1,7 @@
 /**
  * How the log records a write that was refused because the state is at its limit. A refusal is a
- * txn, and members of 0.1.0 can read no new code or field. So it has the code QUOTA_EXCEEDED, and
- * the limit takes the place of the number of a multi's operations, which no release evaluates. A
- * limit is always above that number.
+ * txn with the code QUOTA_EXCEEDED, in which the limit takes the place of the number of a multi's
+ * operations. A limit is always above that number.
  */
 import { assert } from '../base/assert.js'
 import { MULTI_OPERATIONS_MAX } from '../base/limits.js'

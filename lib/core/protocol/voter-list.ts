@@ -38,10 +38,7 @@ export interface ListedVoter {
 export interface ListedServer extends ListedVoter {
   /** The second port, if one was given. */
   readonly electionPort?: number | undefined
-  /**
-   * An observer's address is always one of TCP. Version 0.1.0 would read the line of a socket as
-   * that of a voter.
-   */
+  /** An observer's address is always one of TCP. The line of a Unix socket has no role. */
   readonly isObserver?: boolean | undefined
 }
 

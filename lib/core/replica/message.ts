@@ -153,19 +153,10 @@ export interface Verdict {
 
 /**
  * Leader → learner, among instances: the verdict has changed. A settled learner also sends one
- * before its standing, which 0.3.0 ignores.
+ * before its standing.
  */
 export interface VerdictMessage extends Verdict {
   readonly kind: 'verdict'
-}
-
-/**
- * To any peer: the oldest protocol version among the members that are linked to the sender has
- * changed.
- */
-export interface OldestPeerMessage {
-  readonly kind: 'oldestPeer'
-  readonly protocol: number
 }
 
 /**
@@ -192,5 +183,4 @@ export type Message =
   | SyncedMessage
   | StandingMessage
   | VerdictMessage
-  | OldestPeerMessage
   | DirectLinkMessage

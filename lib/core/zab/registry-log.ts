@@ -163,10 +163,7 @@ function stateOf({ voters, voterIds }: Registry): State {
   return { rows: new Map(voters.map((row) => [row.replica, row])), voterIds }
 }
 
-/**
- * Builds a `Registry`. Omits `voterIds` until the voters first change, so that earlier releases can
- * read it.
- */
+/** Builds a `Registry`. It has `voterIds` only once the voters have changed. */
 function registryOf(asOf: Zxid, { rows, voterIds }: State): Registry {
   const voters = [...rows.values()].sort((a, b) => a.replica - b.replica)
   return voterIds === undefined ? { asOf, voters } : { asOf, voters, voterIds }

@@ -9,13 +9,15 @@ import { join } from 'node:path'
 import { codeOf } from '../../core/base/kind.js'
 import { INSTANCE_BLOCK_IDS, INSTANCE_ID_MIN } from '../../core/protocol/descriptor.js'
 import { StorageError } from '../storage/storage-error.js'
-import { linkSync, readText, rmSync, syncDirectory } from '../platform/files.js'
+import { linkSync, readText, renameSync, rmSync, syncDirectory } from '../platform/files.js'
 import { ignore } from '../logging/ignored-errors.js'
 import { writeJson } from './ensemble-file.js'
 import { exists } from '../platform/presence.js'
 
 export const INSTANCE_FILE = 'vivarium-instance.json'
-const VERSION = 1
+const VERSION = 2
+/** This format is read too. It has the same fields. */
+const OLDER_VERSION = 1
 
 export interface InstanceIds {
   /**
@@ -40,6 +42,19 @@ export function instanceIdsOf(dir: string): InstanceIds {
   const path = join(dir, INSTANCE_FILE)
   if (!isInstance(dir)) create(dir, path)
   return read(path)
+}
+
+export function hasOlderInstanceFile(dir: string): boolean {
+  const path = join(dir, INSTANCE_FILE)
+  return isInstance(dir) && fieldsIn(readText(path))['version'] === OLDER_VERSION
+}
+
+/** Writes a file of the older format again, in today's. */
+export function upgradeInstanceFile(dir: string): void {
+  if (!hasOlderInstanceFile(dir)) return
+  const path = join(dir, INSTANCE_FILE)
+  writeJson(path, { version: VERSION, ...read(path) }, renameSync)
+  syncDirectory(path)
 }
 
 /** Turns the directory back into a shared one, after its first start as an instance has failed. */
@@ -72,7 +87,7 @@ function read(path: string): InstanceIds {
   const text = readText(path)
   const { version, id, block } = fieldsIn(text)
   if (typeof version === 'number' && version > VERSION) {
-    const message = `${path} has format ${version}, but this version of Vivarium reads only format ${VERSION}: upgrade Vivarium`
+    const message = `${path} has format ${version}, but this version of Vivarium reads only formats up to ${VERSION}: upgrade Vivarium`
     throw new StorageError('NEWER_FORMAT', message)
   }
   const isBlock =
@@ -80,7 +95,8 @@ function read(path: string): InstanceIds {
     block >= INSTANCE_ID_MIN &&
     block < 2 ** 32 &&
     block % INSTANCE_BLOCK_IDS === 0
-  if (version === VERSION && isBlock && (id === 1 || id === block)) return { id, block }
+  const isKnown = version === VERSION || version === OLDER_VERSION
+  if (isKnown && isBlock && (id === 1 || id === block)) return { id, block }
   const message = `${path} is damaged: expected the ids of the instance as JSON, found: ${text.slice(0, 100)}`
   throw new StorageError('DAMAGED', message)
 }

@@ -5,11 +5,10 @@
 
 /**
  * The variable in which a primary process names a worker. The value begins with the primary's pid
- * and a colon. With the prefix `VIVARIUM_`, workers of 0.6.0 would warn of an unknown variable.
+ * and a colon. The prefix `VIVARIUM_` is for the variables that users set.
  */
 export const WORKER_VARIABLE = 'NODE_VIVARIUM_WORKER'
 
-/** Releases up to 0.6.0 record none of these fields. */
 export interface MemoryUse {
   /** The name of a supervised worker. A process and its replacement have the same one. */
   readonly worker?: string | undefined

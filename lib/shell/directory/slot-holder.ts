@@ -104,10 +104,7 @@ export function eraseHolder(slot: HeldSlot): void {
   }
 }
 
-/**
- * Reads the pid file. An earlier release writes none, so the file may be missing, or name a process
- * that was killed.
- */
+/** Reads the pid file. It may be missing, or name a process that was killed. */
 export function holderOf(slot: HeldSlot): Holder {
   const file = read(pathOf(slot))
   if (file === undefined) return UNKNOWN

@@ -97,7 +97,7 @@ export class KnownVoters {
       merged.set(id, known)
       if (address !== '' && !known.includes(address)) known.push(address)
     }
-    // A leader up to 0.7.0 lists its own wildcard.
+    // A stored list may contain the wildcard at which a leader listens.
     const configured = new Set(this.#first.values())
     for (const [id, known] of merged) {
       const usable = known.filter((each) => !hasWildcard(each) || configured.has(each))

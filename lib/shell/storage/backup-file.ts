@@ -29,7 +29,7 @@ import {
   readHeader,
 } from './backup-format.js'
 import type { BackupEnd, BackupPart, FrameHeader } from './backup-format.js'
-import { FORMAT_VERSION } from './database-file.js'
+import { FORMAT_VERSION, OLDEST_FORMAT_VERSION } from './database-file.js'
 import { openOwnFile } from './file-access.js'
 import { StorageError, storageErrorOf } from './storage-error.js'
 
@@ -348,11 +348,11 @@ function checkMagic(path: string, line: Uint8Array): void {
     const advice = isZooKeepers ? ': it is a file of ZooKeeper, for vivarium convert' : ''
     throw new StorageError('DAMAGED', `${path} is not a backup of vivarium${advice}`)
   }
-  if (format === FORMAT_VERSION) return
+  if (format >= OLDEST_FORMAT_VERSION && format <= FORMAT_VERSION) return
   const code = format > FORMAT_VERSION ? 'NEWER_FORMAT' : 'OLDER_FORMAT'
   throw new StorageError(
     code,
-    `${path} has backup format ${format}, expected ${FORMAT_VERSION}; read it with the version of vivarium that wrote it`,
+    `${path} has backup format ${format}, expected ${OLDEST_FORMAT_VERSION} to ${FORMAT_VERSION}; read it with the version of vivarium that wrote it`,
   )
 }
 

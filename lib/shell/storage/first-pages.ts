@@ -30,7 +30,7 @@ const PAGE_COUNT = 28
 export interface Rows {
   readonly meta: MetaRow
   readonly position: Position
-  /** As stored, even if the `meta` row has changed since; 0 if an older release wrote last. */
+  /** As stored, even if the `meta` row has changed since; 0 if the row has none. */
   readonly generation: number
   /** All columns of the `position` row, for a comparison. */
   readonly positionText: string

@@ -100,7 +100,7 @@ export class AckedGeneration {
 
   /** Writes in place, so that a crash cannot leave the file empty. */
   #overwrite(generation: number): void {
-    // Deno ignores the position 0 for a string. So releases up to 0.7.0 left further lines there.
+    // Deno ignores the position 0 for a string. A stored file may have further lines, which go.
     const bytes = Buffer.from(textOf(generation), 'latin1')
     writeSync(this.#file, bytes, 0, bytes.length, 0)
     if (fstatSync(this.#file).size > bytes.length) ftruncateSync(this.#file, bytes.length)

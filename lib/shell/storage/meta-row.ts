@@ -91,8 +91,7 @@ function toRow({ meta, replicaId, voterIds, incarnation, damage, clean }: MetaRo
   return {
     cluster_id: meta.clusterId,
     replica_id: replicaId,
-    // After a reconfiguration, this column holds the new voter ids. That makes older releases
-    // refuse the database, as they must: they would still count quorums by the initial voters.
+    // After a reconfiguration, this column holds the new voter ids.
     voter_ids: JSON.stringify(meta.registry.voterIds ?? voterIds),
     database_id: meta.databaseId,
     voter: meta.voter ? 1 : 0,

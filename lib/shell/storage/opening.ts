@@ -15,6 +15,7 @@ import { openSync } from '../platform/files.js'
 import { shellQuote } from '../../core/base/shell-quote.js'
 import type { Zxid } from '../../core/protocol/zxid.js'
 import {
+  FORMAT_VERSION,
   checkSettings,
   checkpoint,
   closeUnused,
@@ -204,6 +205,8 @@ function begin(
   // the two proves that the database is complete.
   ackedGeneration.write(position.generation)
   database.exec('BEGIN IMMEDIATE')
+  if (database.pragma('user_version', { simple: true }) !== FORMAT_VERSION)
+    database.pragma(`user_version = ${FORMAT_VERSION}`)
   addColumns(database)
   writeMeta(database, meta)
   writePosition(database, position)

@@ -17,21 +17,13 @@ export interface Position {
   readonly last: Zxid
   /** The number of the complete snapshot in use, or 0. Housekeeping deletes the others. */
   readonly snapshot: number
-  /**
-   * Identifies the WAL that got the newest write (generation.ts); 0 (unknown) if an older release
-   * wrote last.
-   */
+  /** Identifies the WAL that got the newest write (generation.ts); 0 if that is unknown. */
   readonly generation: number
-  /**
-   * The log is known to be committed up to this zxid; 0 (unknown) if an older release wrote last.
-   */
+  /** The log is known to be committed up to this zxid; 0 if that is unknown. */
   readonly decided: Zxid
 }
 
-/**
- * Columns that databases of older releases lack. Those releases ignore them, and clear them with
- * each write.
- */
+/** Columns that a database of format 2 may lack, or have without a value. */
 const ADDED = ['generation', 'meta_crc', 'decided', 'decided_crc'] as const
 
 export function addColumns(database: Database.Database): void {

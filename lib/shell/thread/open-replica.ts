@@ -9,9 +9,10 @@ import {
   heldSlotsOf,
   hasLiveProcess,
   isShared,
-  reconcileEnsembleFile,
+  ensureEnsembleFile,
   unshare,
 } from '../directory/ensemble-file.js'
+import { checkNoOlderProcess, upgradeDirectory } from '../directory/format-upgrade.js'
 import { openVotingSlot } from '../directory/lent-slots.js'
 import { UNWRITABLE, ignore } from '../logging/ignored-errors.js'
 import { isTaken, openSlot } from './open-slot.js'
@@ -28,6 +29,7 @@ import type { Slot, Slots } from '../directory/slots.js'
 import type { ThreadOptions } from './thread-options.js'
 import { removeInstanceFile } from '../directory/instance-file.js'
 import { isThere } from '../storage/database-file.js'
+import { checkPeers } from './check-peers.js'
 import { checkStart } from './check-start.js'
 
 /**
@@ -47,6 +49,7 @@ export interface OpenedReplica extends OpenedSlot {
  *
  * @throws ZooKeeperError DAMAGED if a restore into the directory has not finished.
  * @throws ZooKeeperError DAMAGED or FOREIGN_REPLICA if start-rule.ts refuses the start.
+ * @throws ZooKeeperError INCOMPATIBLE_RELEASE if the ensemble runs an older release.
  * @throws StorageError if the files of the directory or the slot cannot be used.
  * @throws TransportError if an address is invalid, or the replica cannot listen.
  * @throws NoSlotError if living processes hold all slots.
@@ -57,6 +60,7 @@ export async function openReplica(
 ): Promise<OpenedReplica> {
   const { dir, ensemble, hosted } = options
   checkComplete(dir)
+  if (hosted === undefined) checkNoOlderProcess(dir)
   const wasShared = isShared(dir)
   // Writes wait for a handover, and the adopter has been checked at its own start.
   const isHandover = hosted !== undefined && isThere(databasePathOf(dir, hosted.id))
@@ -64,8 +68,12 @@ export async function openReplica(
   if (warning !== undefined) given.warn?.(warning)
   if (ensemble.kind === 'shared' && !wasShared) {
     // A process with another size may create the file first.
-    reconcileEnsembleFile(dir, ensemble.size)
+    ensureEnsembleFile(dir, ensemble.size)
     checkStart(options)
+  }
+  if (hosted === undefined) {
+    await checkPeers(options, given.lookUp)
+    await upgradeDirectory(dir)
   }
   const events =
     ensemble.kind === 'listed' && wasShared ? unsharing(dir, ensemble.id, given) : given

@@ -18,13 +18,13 @@
  * parser is one JSON text of limited size.
  *
  * A HELLO begins with the oldest protocol version that its sender knows. The member's JSON contains
- * the newest. A release that knows only the oldest version accepts this HELLO as one of its own.
- * Two newer releases use the newest version that both know. These messages are the same in every
- * supported version.
+ * the newest. Two members use the newest version that both know. These messages are the same in
+ * every version.
  */
 import { reasonOf } from '../../core/base/kind.js'
 import { commonProtocol } from '../../core/protocol/member.js'
 import type { Member, ProcessIdentity, Versions } from '../../core/protocol/member.js'
+import { olderReleaseMessage } from '../../core/protocol/upgrade.js'
 import { PROOF_BYTES, isSame, seal } from '../tls/proofs.js'
 import { parseAddress, type Address } from './address.js'
 import type { Refusal } from './transport.js'
@@ -179,13 +179,13 @@ function decodeHello(bytes: Buffer, own: Versions): Hello {
   if (bytes.length < FLAGS_AT) throw malformed("the peer's HELLO message is too short")
   const oldest = bytes.readUInt32BE(BODY_AT)
   // The version is checked first, because a newer version may have another layout after it.
-  if (oldest > own.protocol) throw foreign({ protocol: oldest }, own)
+  if (oldest > own.protocol) throw versionError({ protocol: oldest }, own)
   const isSecured = (bytes[FLAGS_AT]! & FLAG_SECURED) !== 0
   const end = isSecured ? bytes.length - PROOF_BYTES : bytes.length
   if (end < MEMBER_AT) throw malformed("the peer's HELLO message is too short")
   const answers = bytes.subarray(ANSWERS_AT, MEMBER_AT)
   const member = decodeMember(bytes.toString('utf8', MEMBER_AT, end), oldest)
-  if (commonProtocol(own, member) === undefined) throw foreign(member, own)
+  if (commonProtocol(own, member) === undefined) throw versionError(member, own)
   return {
     kind: 'hello',
     member,
@@ -309,9 +309,10 @@ function writeKind(bytes: Uint8Array, kind: string): void {
   bytes[KIND_AT] = kind.charCodeAt(0)
 }
 
-function foreign(peer: Versions, own: Versions): HandshakeError {
+function versionError(peer: Versions, own: Versions): HandshakeError {
   const detail = `the peer speaks protocol version ${peer.protocol}, this replica speaks ${own.protocol}`
-  return new HandshakeError('PROTOCOL_VERSION', detail)
+  const advice = peer.protocol < own.protocol ? `: ${olderReleaseMessage('it')}` : ''
+  return new HandshakeError('PROTOCOL_VERSION', detail + advice)
 }
 
 function malformed(detail: string): HandshakeError {

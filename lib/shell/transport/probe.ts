@@ -5,6 +5,9 @@
  *   QUESTION    a nonce, and the asker's address and incarnation key as JSON
  *   DESCRIPTOR  the node descriptor as JSON
  *
+ * Both JSON texts also have the sender's protocol versions. Instances without a common version get
+ * no descriptor from each other, so neither founds an ensemble while the other is listed.
+ *
  * Both end with an HMAC keyed with the secret, which for the descriptor also covers the nonce. So a
  * recorded descriptor proves nothing later, and a recorded question only makes the instance probe
  * its original sender once.
@@ -14,11 +17,18 @@ import { connect } from 'node:net'
 import type { Socket } from 'node:net'
 import { reasonOf } from '../../core/base/kind.js'
 import type { NodeDescriptor } from '../../core/protocol/descriptor.js'
+import {
+  OLDEST_PROTOCOL_VERSION,
+  PROTOCOL_VERSION,
+  commonProtocol,
+} from '../../core/protocol/member.js'
+import type { Versions } from '../../core/protocol/member.js'
+import { olderReleaseMessage } from '../../core/protocol/upgrade.js'
 import { lookUp } from '../dns/lookups.js'
 import type { Credentials } from '../tls/credentials.js'
 import { secure } from '../tls/encrypt.js'
 import { objectionIn, printable } from '../tls/objections.js'
-import { decodeAsker, decodeNodeDescriptor } from '../wire/node-descriptor.js'
+import { decodeAsker, decodeNodeDescriptor, decodeVersions } from '../wire/node-descriptor.js'
 import type { Asker } from '../wire/node-descriptor.js'
 import { FRAME_HEADER_BYTES, FrameReader, writeFrameHeader } from '../wire/frame.js'
 import { isSame } from '../tls/proofs.js'
@@ -30,9 +40,12 @@ const QUESTION = Buffer.from('vivariumP', 'latin1')
 const SEAL_BYTES = 32
 const DESCRIPTOR_BYTES_MAX = 16 * 1024
 const TIMEOUT_MS = 2000
+const VERSIONS = { protocol: PROTOCOL_VERSION, oldestProtocol: OLDEST_PROTOCOL_VERSION }
 
 export interface ProbeOptions {
   readonly asker: Asker
+  /** The asker's service. The release of an instance of another service does not matter. */
+  readonly service?: string | undefined
   /** Empty if there is none. */
   readonly secret: Uint8Array
   readonly credentials: Credentials | undefined
@@ -49,7 +62,8 @@ export function isQuestion(frame: Uint8Array): boolean {
  *
  * @param secrets The accepted secrets. The answer's HMAC is made with the one that the asker has
  *   used.
- * @throws HandshakeError if the question is invalid, or its HMAC was made with another secret.
+ * @throws HandshakeError if the question is invalid, its HMAC was made with another secret, or the
+ *   asker has no protocol version in common with this replica.
  */
 export function readQuestion(
   frame: Uint8Array,
@@ -59,16 +73,36 @@ export function readQuestion(
   const secret = secrets.find((form) => isSealed(frame, form, 'question'))
   if (secret === undefined)
     throw new HandshakeError('BAD_PROOF', `a probe came with another secret. ${SECRET_ADVICE}`)
+  const { asker, versions } = senderOf(frame.subarray(QUESTION.length + NONCE_BYTES, -SEAL_BYTES))
+  if (commonProtocol(VERSIONS, versions) === undefined)
+    throw new HandshakeError('PROTOCOL_VERSION', otherRelease('an instance', versions))
+  const purpose = answerPurpose(nonce)
+  return { asker, answer: (descriptor) => framed(jsonOf(descriptor), secret, purpose) }
+}
+
+function senderOf(json: Uint8Array): { readonly asker: Asker; readonly versions: Versions } {
   try {
-    const asker = decodeAsker(frame.subarray(QUESTION.length + NONCE_BYTES, -SEAL_BYTES))
-    const purpose = answerPurpose(nonce)
-    return {
-      asker,
-      answer: (descriptor) => framed(Buffer.from(JSON.stringify(descriptor)), secret, purpose),
-    }
+    return { asker: decodeAsker(json), versions: decodeVersions(json) }
   } catch (error) {
     throw new HandshakeError('BAD_HANDSHAKE', `a probe is invalid: ${reasonOf(error)}`)
   }
+}
+
+function resultOf(json: Uint8Array, service: string | undefined): ProbeResult {
+  const [descriptor, versions] = [decodeNodeDescriptor(json), decodeVersions(json)]
+  if (descriptor.service !== service || commonProtocol(VERSIONS, versions) !== undefined)
+    return { descriptor }
+  return { failure: otherRelease('it', versions), isOlder: versions.protocol < PROTOCOL_VERSION }
+}
+
+function otherRelease(who: string, { protocol }: Versions): string {
+  return protocol < PROTOCOL_VERSION
+    ? olderReleaseMessage(who)
+    : `${who} runs a newer release of Vivarium, which cannot work together with this one`
+}
+
+function jsonOf(fields: Asker): Buffer {
+  return Buffer.from(JSON.stringify({ ...fields, ...VERSIONS }))
 }
 
 /**
@@ -101,13 +135,13 @@ export function probe(
       resolve(result)
     }
     const ask = (open: Socket): void => {
-      const body = Buffer.concat([QUESTION, nonce, Buffer.from(JSON.stringify(asker))])
+      const body = Buffer.concat([QUESTION, nonce, jsonOf(asker)])
       open.write(framed(body, secret, 'question'))
       const reader = new FrameReader(DESCRIPTOR_BYTES_MAX, (frame) => {
         const isProved = isSealed(frame, secret, answerPurpose(nonce))
         end(
           isProved
-            ? { descriptor: decodeNodeDescriptor(frame.subarray(0, -SEAL_BYTES)) }
+            ? resultOf(frame.subarray(0, -SEAL_BYTES), options.service)
             : { failure: 'it has another secret' },
         )
       })

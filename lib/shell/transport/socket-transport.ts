@@ -178,7 +178,7 @@ export class SocketTransport implements Transport {
    * up.
    */
   async probe(text: string): Promise<ProbeResult> {
-    const { address = '', incarnationKey } = this.#options.identity()
+    const { address = '', incarnationKey, service } = this.#options.identity()
     const onSocket = (socket: Socket): void => {
       this.#track(socket)
       this.#probes.add(socket)
@@ -196,6 +196,7 @@ export class SocketTransport implements Transport {
         if (this.#closing !== undefined) return last
         const result = await probe(text, {
           asker: { address, incarnationKey },
+          service,
           secret,
           credentials,
           onSocket,

@@ -1,8 +1,7 @@
 /**
- * Frames on a byte stream: a length of four bytes, big endian, then that many bytes. Every
- * handshake begins with frames. A link to a member of protocol version 3 keeps using frames
- * afterwards. The reader gets data from untrusted peers: it checks a length before it allocates
- * memory.
+ * Frames on a byte stream: a length of four bytes, big endian, then that many bytes. Handshakes and
+ * probes use them. The reader gets data from untrusted peers: it checks a length before it
+ * allocates memory.
  */
 import { assert } from '../../core/base/assert.js'
 

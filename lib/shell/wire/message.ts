@@ -72,7 +72,6 @@ const OTHER = union<Exclude<Message, { readonly kind: 'forward' | 'snapNodes' }>
   synced: [26, { number: countOf, zxid: zxidOf }],
   standing: [28, { zone: nameOf, mainId: uint32Of, startedAt: finiteOf, isLeaving: booleanOf }],
   verdict: [29, { isSettled: booleanOf, isReleased: booleanOf }],
-  oldestPeer: [30, { protocol: uint32Of }],
   directLink: [31, { id: optional(countOf) }],
 })
 

@@ -4,6 +4,7 @@
  */
 import { DESCRIPTOR_ADDRESSES_MAX } from '../../core/protocol/descriptor.js'
 import type { NodeDescriptor } from '../../core/protocol/descriptor.js'
+import type { Versions } from '../../core/protocol/member.js'
 import {
   booleanOf,
   epochOf,
@@ -18,6 +19,20 @@ import {
 const FOUNDERS_MAX = 255
 
 export type Asker = Pick<NodeDescriptor, 'address' | 'incarnationKey'>
+
+/**
+ * Returns the protocol versions of the sender of a question or a descriptor. A text without them
+ * counts as version 0, which no member supports.
+ *
+ * @throws Error if the bytes are not such a JSON object.
+ */
+export function decodeVersions(bytes: Uint8Array): Versions {
+  const raw = fieldsIn(bytes)
+  return {
+    protocol: optionalOf(raw['protocol'], uint32Of) ?? 0,
+    oldestProtocol: optionalOf(raw['oldestProtocol'], uint32Of),
+  }
+}
 
 /** @throws Error if the bytes are not such a JSON object. */
 export function decodeAsker(bytes: Uint8Array): Asker {

@@ -225,7 +225,7 @@ export function decodeParts(value: unknown): Parts {
 function encodeReconfigure({ add, remove, version }: ReconfigureOperation): Packable {
   if (add === undefined) return [RECONFIGURE, add, remove, version]
   const { id, address, client, electionPort, isObserver = false } = add
-  // The last two fields are omitted if possible, because leaders of 0.1.0 do not know them.
+  // The last two fields are omitted if they are unused.
   const more = electionPort === undefined && !isObserver ? [] : [electionPort, isObserver]
   return [RECONFIGURE, [id, address, client, ...more], remove, version]
 }

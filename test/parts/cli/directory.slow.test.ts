@@ -36,7 +36,7 @@ test('reading a running ensemble does not change it', async (t) => {
   t.is((await vivarium(['status', '--dir', dir])).code, 3)
   t.is((await vivarium(['get', '--dir', dir, '/a'])).stdout, 'x\n')
   t.deepEqual(
-    readdirSync(dir).filter((name) => /look|sock/.test(name)),
+    readdirSync(dir).filter((name) => /ask|sock/.test(name)),
     [],
   )
 })

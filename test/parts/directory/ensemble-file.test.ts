@@ -16,7 +16,7 @@ import { join } from 'node:path'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import {
-  reconcileEnsembleFile,
+  ensureEnsembleFile,
   isResized,
   externalSocketDirOf,
   recordSize,
@@ -59,35 +59,35 @@ function inhabit(t: ExecutionContext, dir: string): SlotLock {
 
 test('if the path is short, a process of an earlier release finds the sockets in the directory itself', (t) => {
   const dir = directory(t)
-  t.is(reconcileEnsembleFile(dir, 3), undefined)
+  t.is(ensureEnsembleFile(dir, 3), undefined)
   t.deepEqual(written(dir), { version: 1, size: 3, sockets: dir, inside: true })
   // While a process of an earlier release lives there, the sockets are in the directory itself,
   // too.
   inhabit(t, dir)
   write(dir, dir)
-  t.is(reconcileEnsembleFile(dir, 3), undefined)
+  t.is(ensureEnsembleFile(dir, 3), undefined)
 })
 
 onUnix(
   'the sockets move out of the temporary directory once no process of an earlier release uses it',
   (t) => {
     const dir = directory(t, 'l'.repeat(150))
-    t.is(reconcileEnsembleFile(dir, 3), undefined)
+    t.is(ensureEnsembleFile(dir, 3), undefined)
     const { sockets } = written(dir) as { readonly sockets: string }
     t.regex(sockets, /\/vivarium-[0-9a-f]{24}$/)
     t.teardown(() => rmSync(sockets, { recursive: true, force: true }))
     const lock = inhabit(t, dir)
     write(dir, sockets)
     t.is(
-      reconcileEnsembleFile(dir, 3),
+      ensureEnsembleFile(dir, 3),
       undefined,
       'it is in the temporary directory of another container',
     )
     mkdirSync(sockets)
-    t.is(reconcileEnsembleFile(dir, 3), sockets)
+    t.is(ensureEnsembleFile(dir, 3), sockets)
     t.is(externalSocketDirOf(dir), sockets)
     lock.release()
-    t.is(reconcileEnsembleFile(dir, 3), undefined)
+    t.is(ensureEnsembleFile(dir, 3), undefined)
     t.is(externalSocketDirOf(dir), undefined)
     t.like(written(dir), { inside: true })
   },
@@ -96,7 +96,7 @@ onUnix(
 test('a copied or moved directory ignores the socket path in its file', (t) => {
   for (const name of ['short', 'l'.repeat(150)]) {
     const dir = directory(t, name)
-    reconcileEnsembleFile(dir, 3)
+    ensureEnsembleFile(dir, 3)
     const { sockets } = written(dir) as { readonly sockets: string }
     write(dir, sockets)
     mkdirSync(sockets, { recursive: true })
@@ -106,9 +106,9 @@ test('a copied or moved directory ignores the socket path in its file', (t) => {
     for (const other of [`${dir}.copy`, `${dir}.moved`]) {
       t.is(externalSocketDirOf(other), undefined)
       const lock = inhabit(t, other)
-      t.is(reconcileEnsembleFile(other, 3), undefined)
+      t.is(ensureEnsembleFile(other, 3), undefined)
       lock.release()
-      t.is(reconcileEnsembleFile(other, 3), undefined)
+      t.is(ensureEnsembleFile(other, 3), undefined)
       t.notDeepEqual(written(other), { version: 1, size: 3, sockets })
     }
   }
@@ -116,7 +116,7 @@ test('a copied or moved directory ignores the socket path in its file', (t) => {
 
 test('the newest size wins in any order of writes, and a process can still start with a former size', (t) => {
   const dir = directory(t)
-  reconcileEnsembleFile(dir, 1)
+  ensureEnsembleFile(dir, 1)
   t.false(isResized(dir))
   t.is(recordSize(dir, 2, 10), 2)
   t.is(recordSize(dir, 3, 20), 3)
@@ -132,7 +132,7 @@ test('the newest size wins in any order of writes, and a process can still start
   t.like(written(dir), { version: 3, size: 3, formerSizes: [1, 2], resizedAt: 20 })
   // The sizes stay when the directory is moved.
   renameSync(dir, `${dir}.moved`)
-  reconcileEnsembleFile(`${dir}.moved`, 1)
+  ensureEnsembleFile(`${dir}.moved`, 1)
   t.like(written(`${dir}.moved`), { size: 3, formerSizes: [1, 2], resizedAt: 20 })
 })
 
@@ -154,7 +154,7 @@ test('a committed size applies even if its file could not be written, and is rec
 
 test('a listed member can take over an unused shared directory, and only member 1’s directory can be shared again', (t) => {
   const dir = directory(t)
-  reconcileEnsembleFile(dir, 3)
+  ensureEnsembleFile(dir, 3)
   unshare(dir)
   t.is(sizeOf(dir), undefined)
   writeFileSync(join(dir, '2.db'), '')

@@ -55,7 +55,7 @@ test('an unknown pid proves nothing while the lock is held', async (t) => {
 
 test('a process that has lost its lock is alive while its socket answers', async (t) => {
   const dir = leftBehind(t)
-  const server = createServer((socket) => socket.destroy()).listen(join(dir, '2.look'))
+  const server = createServer((socket) => socket.destroy()).listen(join(dir, '2.ask'))
   t.teardown(() => void server.close())
   await once(server, 'listening')
   t.false(await hasDied(dir, 2, KEY))

@@ -22,7 +22,7 @@ test('the files of a data directory have fixed names', (t) => {
     [databasePathOf('d', 12), join('d', '12.db')],
     [lockPathOf('d', 12), join('d', '12.lock')],
     [lentPathOf('d', 12), join('d', '12.lent')],
-    [querySocketNameOf(12), '12.look'],
+    [querySocketNameOf(12), '12.ask'],
     [walPathOf('12.db'), '12.db-wal'],
     [damagedPathOf('12.db'), '12.db.damaged'],
     [ackedGenerationPathOf('12.db'), '12.db.witness'],

@@ -42,7 +42,7 @@ test('the file of a socket is replaced if its listener closes during the probe',
 })
 
 test('a command skips a replica that exits while it connects', async (t) => {
-  const { dir } = await closingListener(t, '2.look')
+  const { dir } = await closingListener(t, '2.ask')
   const live = await LiveDirectory.open(dir)
   live.close()
   t.deepEqual(live.replicas, [])

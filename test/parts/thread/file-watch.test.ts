@@ -20,7 +20,7 @@ function scene(t: ExecutionContext, socketName = '1.sock') {
   const create = (...names: string[]) => names.map((name) => writeFileSync(join(dir, name), ''))
   const remove = (...names: string[]) => names.map((name) => rmSync(join(dir, name)))
   mkdirSync(dirname(socket), { recursive: true })
-  create(socketName, '1.look', '1.life', '1.zxid')
+  create(socketName, '1.ask', '1.life', '1.zxid')
   const state = { owner: 'own', isOther: false, lost: [] as string[], errors: [] as string[] }
   const files = {
     dir,
@@ -77,7 +77,7 @@ test('each deleted file is created again half a second after the check that miss
   for (const [name, ...calls] of [
     ['2.lent'],
     ['1.sock', `listen unix:${dir}/1.sock 7`, 'publish'],
-    ['1.look', `queries ${dir} 1`],
+    ['1.ask', `queries ${dir} 1`],
     ['1.life', `restored ${dir}`],
     ['1.zxid', 'publish'],
   ] as const) {

@@ -115,15 +115,15 @@ test('the query socket is created when that has become possible', async (t) => {
   t.teardown(() => server.close().then(() => close(opened)))
   failOnce(t, ['openSync'], 'EMFILE')
   await server.listen(place.dir, 1)
-  const address = `unix:${join(place.dir, '1.look')}`
+  const address = `unix:${join(place.dir, '1.ask')}`
   t.false(await isAnswered(address))
   await eventually('the socket answers', () => isAnswered(address))
 })
 
 test('only a refused connection or a missing socket shows that no replica runs', async (t) => {
   const dir = temporaryDirectory(t)
-  fs.writeFileSync(join(dir, '1.look'), '')
-  const address = `unix:${join(dir, '1.look')}`
+  fs.writeFileSync(join(dir, '1.ask'), '')
+  const address = `unix:${join(dir, '1.ask')}`
   const ids = async (): Promise<number[]> => {
     const live = await LiveDirectory.open(dir)
     live.close()
@@ -137,7 +137,7 @@ test('only a refused connection or a missing socket shows that no replica runs',
   t.deepEqual([await isAnswered(address), await ids()], [true, [1]])
   for (const code of ['EACCES', 'EMFILE']) {
     refuseConnections(t, code)
-    const expected = { code: 'STORAGE', message: new RegExp(`1\\.look.* ${code}$`) }
+    const expected = { code: 'STORAGE', message: new RegExp(`1\\.ask.* ${code}$`) }
     await t.throwsAsync(isAnswered(address), expected)
     await t.throwsAsync(ids(), expected)
   }
@@ -148,7 +148,7 @@ test('a user who may not connect to the sockets reads the files only if their lo
   const place = new Directory(t)
   const { dir } = place.options('shared')
   const replica = await open(place)
-  fs.writeFileSync(join(dir, '1.look'), '')
+  fs.writeFileSync(join(dir, '1.ask'), '')
   refuseConnections(t, 'EACCES')
   const expected = { code: 'STORAGE', message: /EACCES/ }
   try {
@@ -166,12 +166,12 @@ test('a user who may not connect to the sockets reads the files only if their lo
 
 test('the socket of another user does not hide a replica that answers', async (t) => {
   const dir = temporaryDirectory(t)
-  fs.writeFileSync(join(dir, '1.look'), '')
-  const server = net.createServer((socket) => socket.destroy()).listen(join(dir, '2.look'))
+  fs.writeFileSync(join(dir, '1.ask'), '')
+  const server = net.createServer((socket) => socket.destroy()).listen(join(dir, '2.ask'))
   t.teardown(() => void server.close())
   const { connect } = net
   replaceExport(t, net, 'connect', (path: string) =>
-    path.endsWith('1.look') ? new net.Socket().destroy(errorWith('EACCES')) : connect(path),
+    path.endsWith('1.ask') ? new net.Socket().destroy(errorWith('EACCES')) : connect(path),
   )
   const live = await LiveDirectory.open(dir)
   live.close()

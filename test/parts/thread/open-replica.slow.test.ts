@@ -8,7 +8,7 @@ import { Directory } from './replicas.js'
 import {
   heldSlotsOf,
   isShared,
-  reconcileEnsembleFile,
+  ensureEnsembleFile,
   recordSize,
 } from '../../../lib/shell/directory/ensemble-file.js'
 import { isInstance } from '../../../lib/shell/directory/instance-file.js'
@@ -124,7 +124,7 @@ test('a shared directory refuses a database whose voters could elect another lea
     [logged([2], [1, 2]), false, 1],
     [logged([1, 2], [2]), false, 'FOREIGN_REPLICA'],
   ] as const) {
-    reconcileEnsembleFile(dir, 3)
+    ensureEnsembleFile(dir, 3)
     found = contents
     t.is(await outcome('shared', { size: 3, observer }), expected, JSON.stringify(contents))
   }
@@ -160,7 +160,7 @@ for (const [title, heldId, staysShared] of [
 ] as const) {
   test(title, async (t) => {
     const { dir, open, hold } = scene(t)
-    reconcileEnsembleFile(dir, 1)
+    ensureEnsembleFile(dir, 1)
     hold(heldId)
     const { host } = await open('listed')
     t.true(isShared(dir))

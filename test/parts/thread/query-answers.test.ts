@@ -19,7 +19,7 @@ async function scene(t: ExecutionContext, host: object, options: object = SHARED
   const server = new QueryServer(host as never, options as never)
   t.teardown(() => server.close())
   await server.listen(dir, 1)
-  const socket = connectTo(join(dir, '1.look')).on('error', () => undefined)
+  const socket = connectTo(join(dir, '1.ask')).on('error', () => undefined)
   t.teardown(() => void socket.destroy())
   const reader = createInterface(socket).on('error', () => undefined)
   const lines = reader[Symbol.asyncIterator]()

@@ -28,7 +28,7 @@ test('queries of a slow client are answered only as it reads, so answers do not 
   const zk = await join({ dir })
   t.teardown(() => zk.close({ timeout: 0 }))
   await zk.create('/a', Buffer.alloc(MEBIBYTE))
-  const look = path(dir, '1.look')
+  const look = path(dir, '1.ask')
   const question = { ask: 'znode', path: '/a' }
   const slow = await ask(look, ...Array.from({ length: QUESTIONS }, () => question))
   t.teardown(() => slow.destroy())
@@ -56,7 +56,7 @@ test('users without permission to read the database cannot query its replica eit
   rmSync(path(dir, '1.lock'))
   const zk = await join({ dir })
   t.teardown(() => zk.close({ timeout: 0 }))
-  const look = path(dir, '1.look')
+  const look = path(dir, '1.ask')
   await eventually('the socket is there', () => existsSync(look))
   const modes = [look, path(dir, '1.db')].map((file) => statSync(file).mode & 0o777)
   t.deepEqual(modes, [0o600, 0o600])

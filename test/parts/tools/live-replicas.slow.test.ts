@@ -111,7 +111,7 @@ onUnix('a backup whose connection ends fails with that cause, and not as a timeo
   const dir = temporaryDirectory(t)
   const server = createServer((socket) => socket.once('data', () => socket.end()))
   t.teardown(() => server.close())
-  await once(server.listen(join(dir, '1.look')), 'listening')
+  await once(server.listen(join(dir, '1.ask')), 'listening')
   await t.throwsAsync(backupDirectory(dir, join(dir, 'backup')), {
     code: 'CONNECTION_LOSS',
     message: `replica 1 in ${dir}: the replica has closed the connection, so no backup was made`,

@@ -22,7 +22,7 @@ export async function standIn(
         if (answer !== undefined) socket.write(`${JSON.stringify(answer)}\n`)
       })
   })
-  await new Promise<void>((resolve) => server.listen(join(dir, `${id}.look`), resolve))
+  await new Promise<void>((resolve) => server.listen(join(dir, `${id}.ask`), resolve))
   scope.teardown(() => void server.close())
   return server
 }

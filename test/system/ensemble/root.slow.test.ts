@@ -101,7 +101,7 @@ test('root puts a deleted directory back for its user', async (t) => {
   script.stop()
   fs.rmSync(dir, { recursive: true })
   script.continue()
-  const names = ['1.db', '1.sock', '1.look']
+  const names = ['1.db', '1.sock', '1.ask']
   await eventually('it is back', () => names.every((name) => fs.existsSync(join(dir, name))))
   t.is(await script.close(), 0)
   t.is(fs.statSync(dir).uid, USER)

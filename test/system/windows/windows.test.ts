@@ -41,7 +41,7 @@ async function start(t: ExecutionContext, role: string, path: string, line: stri
 }
 
 function pipesOf(dir: string): string[] {
-  const files = readdirSync(dir).filter((name) => /\.(sock|look|life)$/.test(name))
+  const files = readdirSync(dir).filter((name) => /\.(sock|ask|life)$/.test(name))
   return files.map((name) => pipeAt(pathOf(dir, name)).name)
 }
 

@@ -12,10 +12,7 @@ import { GONE_MS } from './vote-plan.js'
  * leader for this long.
  */
 export const TRIAL_MS = 10_000
-/**
- * The `startedAt` of an instance that has just restarted with its data. Release 0.3.0 treats such
- * an instance as the oldest.
- */
+/** The `startedAt` of an instance that has just restarted with its data. */
 export const RESTARTED = 0
 /**
  * The least time between two instances becoming settled. Each ready instance lets the platform stop
