@@ -22,8 +22,8 @@ function exportCommand(client: OptionTable, files: OptionTable): Command {
     name: 'export',
     usage: '[options] PATH',
     summary: 'print a subtree as JSON lines, for import',
-    details: `A line is a znode: "path" below PATH, and "data" as text or "base64". Its ACL, kind, versions,
-sequence counter and quota are printed only if they are set. Ephemerals are omitted.`,
+    details: `After a header, each line is a znode: "path" below PATH, and "data" as text or "base64". Its ACL,
+kind, versions, sequence counter and quota are printed only if they are set. Ephemerals are omitted.`,
     options: { ...PLAIN, ...client, ...files, ...JSON_OPTION },
     positionals: [1, 1],
     run: async (flags, positionals, output) => {

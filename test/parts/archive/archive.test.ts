@@ -40,8 +40,8 @@ test.serial('a claim of the first format is read, and a later one is refused', a
     await files.create('00000001.claim', '{"format":1,"service":"s","clusterId":"c","epoch":5}'),
   )
   t.false(await files.create('00000001.claim', ''))
-  t.deepEqual(await readClaim(files, 1), { service: 's', clusterId: 'c', epoch: 5 })
-  await files.create('00000002.claim', '{"format":2}')
+  t.deepEqual(await readClaim(files, 1), { service: 's', clusterId: 'c', epoch: 5, isOlder: true })
+  await files.create('00000002.claim', '{"format":3}')
   await t.throwsAsync(readClaim(files, 2), { code: 'NEWER_FORMAT' })
 })
 

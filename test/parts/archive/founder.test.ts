@@ -116,10 +116,10 @@ test('a claim needs a service, a cluster id and an epoch, and may have a BOM', a
   const claim = { service: 's', clusterId: 'c', epoch: 1 }
   const read = (text: string) => readClaim({ read: async () => text } as never, 1)
   const textWith = (more: object) => JSON.stringify({ ...claim, ...more })
-  t.deepEqual(await read(`\ufeff${textWith({ format: '2', after: 1, restoredAt: '' })}`), claim)
+  t.deepEqual(await read(`\ufeff${textWith({ format: '2', after: 1, restoredAt: '' })}`), { ...claim, isOlder: true })
   for (const text of ['', ...[{ service: 1 }, { clusterId: 1 }, { epoch: 1.5 }].map(textWith)])
     await t.throwsAsync(read(text), { code: 'DAMAGED', message: /^00000001.claim is damaged/ })
-  await t.throwsAsync(read(textWith({ format: 2 })), { message: /has format 2, .* only format 1/ })
+  await t.throwsAsync(read(textWith({ format: 3 })), { message: /has format 3, .* up to 2/ })
 })
 
 test('pruning keeps the newest backups of 5 states, 6 hours, 7 days and 3 generations', (t) => {
@@ -204,7 +204,7 @@ test('the first founder restores after 30 s without a change or an outage', asyn
   )
   t.is(
     archive.stored.get('00000002.claim'),
-    `{"format":1,"service":"shop","clusterId":"new","epoch":200,"after":"${file(1, 5)}","restoredAt":${START + 90_000}}\n`,
+    `{"format":2,"service":"shop","clusterId":"new","epoch":200,"after":"${file(1, 5)}","restoredAt":${START + 90_000}}\n`,
   )
 })
 

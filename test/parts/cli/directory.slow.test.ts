@@ -57,6 +57,7 @@ test('an exported subtree can be imported elsewhere, edited, and imported again'
   const exported = await vivarium(['export', '--dir', dir, '/app'])
   t.regex(exported.stderr, /1 ephemeral/)
   t.deepEqual(jsonOf(exported.stdout), [
+    { exportFormat: 2 },
     { path: '/', data: 'text', sequence: 4 },
     { path: '/bytes', base64: '/wA=' },
     { path: '/seen', data: 'x', acl: ['world:anyone:r'] },
@@ -102,7 +103,7 @@ test('a subtree can be imported into a running ensemble by its directory alone',
   t.is(zk.replica.status().peers.length, 1)
   const made = await vivarium(['import', '--dir', dir, '/app'], input)
   t.is(made.stdout, changes, made.stderr)
-  t.is((await vivarium(['export', '--plain', '--dir', dir, '/app'])).stdout, `${input}\n`)
+  t.is((await vivarium(['export', '--plain', '--dir', dir, '/app'])).stdout, `{"exportFormat":2}\n${input}\n`)
   t.is((await vivarium(['import', '--dir', dir, '/app'], input)).stdout, '')
 
   const own = '{"path":"/","acl":["auth::r"]}'

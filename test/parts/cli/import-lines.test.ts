@@ -156,3 +156,10 @@ test('an import names the times that a queue loses, for new znodes only', (t) =>
     [[], [], []],
   )
 })
+
+test('an export is read with and without its header, and a newer one is refused', async (t) => {
+  const read = (header: string) => parseTree('f', [Buffer.from(`${header}\n{"path":"/a"}`)])
+  t.deepEqual(await read('{"exportFormat":2}'), await read(''))
+  await t.throwsAsync(read('{"exportFormat":3}'), { code: 'NEWER_FORMAT', message: /^f:1: / })
+  await t.throwsAsync(read('{"exportFormat":"2"}'), { code: 'BAD_DATA' })
+})

@@ -102,6 +102,7 @@ const missing = zooKeeperMissing()
 const withApache = missing === undefined ? test.serial : test.serial.skip
 const reason = missing === undefined ? '' : `: skipped, ${missing}`
 
+const HEADER = '{"exportFormat":2}\n'
 const DAY_MS = 86_400_000
 
 async function movesQueue(t: ExecutionContext, address: string): Promise<void> {
@@ -209,7 +210,7 @@ withApache(`a subtree moves out to Apache ZooKeeper${reason}`, async (t) => {
     return stderr
   }
   const file = await must(t, ['export', ...dir, '/app'])
-  t.regex(await refusal(file), /input:5: the server has no times to live/)
+  t.regex(await refusal(file), /input:6: the server has no times to live/)
   t.regex(await refusal(fileOf({ path: '/', acl: ['digets:a:r'] })), /input:1: the ACL entry/)
   t.regex(await refusal(fileOf({ path: '/', data: 'x'.repeat(2 ** 20) })), /input:1: .*maxbuffer/)
   const made = await vivarium(['import', ...apache, '/app'], file.replace(',"ttl":1000000000', ''))
@@ -252,7 +253,7 @@ test.serial(
   async (t) => {
     const { zk, dir, connect } = await start(t)
     await must(t, ['import', ...connect, '/old'], FIRST_FORMAT)
-    t.is(await must(t, ['export', '--plain', ...dir, '/old']), FIRST_FORMAT)
+    t.is(await must(t, ['export', '--plain', ...dir, '/old']), HEADER + FIRST_FORMAT)
     await zk.setData('/old', 'text')
     t.is(await zk.create('/old/box/n-', '', { sequential: true }), '/old/box/n-0000000008')
     t.is(await must(t, ['import', '--exact', ...dir, '/old'], FIRST_FORMAT), '')
@@ -263,7 +264,7 @@ test.serial('data of 4 MiB is taken by a directory', async (t) => {
   const { dir } = await start(t)
   const file = fileOf({ path: '/', data: 'x'.repeat(2 ** 22), version: 5 })
   await must(t, ['import', ...dir, '/large'], file)
-  t.true((await must(t, ['export', ...dir, '/large'])) === file)
+  t.true((await must(t, ['export', ...dir, '/large'])) === HEADER + file)
 })
 
 test.serial(
@@ -357,7 +358,7 @@ test.serial(
     t.regex(stderr, /\/app\/read may still have a temporary ACL/)
     await zk.removeQuota('/app')
     await must(t, ['import', '--exact', ...connect, '/app'], file)
-    t.is(await must(t, ['export', ...dir, '/app']), `{"path":"/"}\n${file}`)
+    t.is(await must(t, ['export', ...dir, '/app']), `${HEADER}{"path":"/"}\n${file}`)
   },
 )
 
@@ -374,7 +375,7 @@ test.serial(
     t.is((await vivarium(['import', ...connect, '/app'], file)).stdout, 'create /app/read\n')
     await zk.removeQuota('/app')
     await must(t, ['import', ...connect, '/app'], file)
-    t.is(await must(t, ['export', ...dir, '/app']), `{"path":"/"}\n${file}`)
+    t.is(await must(t, ['export', ...dir, '/app']), `${HEADER}{"path":"/"}\n${file}`)
   },
 )
 

@@ -1,9 +1,5 @@
-/**
- * The file `ensemble.json`, with processes of earlier releases, and in copied and moved
- * directories.
- */
+/** The file `ensemble.json`: its formats and its sizes. */
 import {
-  cpSync,
   mkdirSync,
   mkdtempSync,
   readFileSync,
@@ -18,20 +14,19 @@ import type { ExecutionContext } from 'ava'
 import {
   ensureEnsembleFile,
   isResized,
-  externalSocketDirOf,
   recordSize,
   sizeOf,
+  sizesOf,
   unshare,
+  upgradeEnsembleFile,
 } from '../../../lib/shell/directory/ensemble-file.js'
 import { SharedSlots } from '../../../lib/shell/directory/slots.js'
-import { SlotLock } from '../../../lib/shell/storage/slot-lock.js'
 import { checkStart } from '../../../lib/shell/thread/check-start.js'
-import { onUnix } from '../../systems.js'
 
-function directory(t: ExecutionContext, name = 'data'): string {
+function directory(t: ExecutionContext): string {
   const base = mkdtempSync(join(tmpdir(), 'vivarium-agree-'))
   t.teardown(() => rmSync(base, { recursive: true, force: true }))
-  const dir = join(base, name)
+  const dir = join(base, 'data')
   mkdirSync(dir)
   return dir
 }
@@ -44,75 +39,18 @@ function written(dir: string): unknown {
   return JSON.parse(readFileSync(join(dir, 'ensemble.json'), 'utf8'))
 }
 
-/** Writes the file like an earlier release. */
-function write(dir: string, sockets: string): void {
-  writeFileSync(join(dir, 'ensemble.json'), JSON.stringify({ version: 1, size: 3, sockets }))
+for (const { name, sizes, ...stored } of [
+  { name: 'format 1', version: 1, size: 3, sizes: [3] },
+  { name: 'format 3', version: 3, size: 3, formerSizes: [1], resizedAt: 7, sizes: [1, 3] },
+]) {
+  test(`an ensemble.json of ${name} is read, and keeps its sizes in an upgrade`, (t) => {
+    const dir = directory(t)
+    writeFileSync(join(dir, 'ensemble.json'), JSON.stringify({ ...stored, sockets: '/tmp/a' }))
+    t.deepEqual(sizesOf(dir), sizes)
+    upgradeEnsembleFile(dir)
+    t.deepEqual(written(dir), { formerSizes: [], resizedAt: 0, ...stored, version: 4 })
+  })
 }
-
-/** Holds a slot of the directory like a living process. */
-function inhabit(t: ExecutionContext, dir: string): SlotLock {
-  const lock = new SlotLock(join(dir, '2.lock'))
-  lock.acquire()
-  t.teardown(() => lock.release())
-  return lock
-}
-
-test('if the path is short, a process of an earlier release finds the sockets in the directory itself', (t) => {
-  const dir = directory(t)
-  t.is(ensureEnsembleFile(dir, 3), undefined)
-  t.deepEqual(written(dir), { version: 1, size: 3, sockets: dir, inside: true })
-  // While a process of an earlier release lives there, the sockets are in the directory itself,
-  // too.
-  inhabit(t, dir)
-  write(dir, dir)
-  t.is(ensureEnsembleFile(dir, 3), undefined)
-})
-
-onUnix(
-  'the sockets move out of the temporary directory once no process of an earlier release uses it',
-  (t) => {
-    const dir = directory(t, 'l'.repeat(150))
-    t.is(ensureEnsembleFile(dir, 3), undefined)
-    const { sockets } = written(dir) as { readonly sockets: string }
-    t.regex(sockets, /\/vivarium-[0-9a-f]{24}$/)
-    t.teardown(() => rmSync(sockets, { recursive: true, force: true }))
-    const lock = inhabit(t, dir)
-    write(dir, sockets)
-    t.is(
-      ensureEnsembleFile(dir, 3),
-      undefined,
-      'it is in the temporary directory of another container',
-    )
-    mkdirSync(sockets)
-    t.is(ensureEnsembleFile(dir, 3), sockets)
-    t.is(externalSocketDirOf(dir), sockets)
-    lock.release()
-    t.is(ensureEnsembleFile(dir, 3), undefined)
-    t.is(externalSocketDirOf(dir), undefined)
-    t.like(written(dir), { inside: true })
-  },
-)
-
-test('a copied or moved directory ignores the socket path in its file', (t) => {
-  for (const name of ['short', 'l'.repeat(150)]) {
-    const dir = directory(t, name)
-    ensureEnsembleFile(dir, 3)
-    const { sockets } = written(dir) as { readonly sockets: string }
-    write(dir, sockets)
-    mkdirSync(sockets, { recursive: true })
-    if (sockets !== dir) t.teardown(() => rmSync(sockets, { recursive: true }))
-    cpSync(dir, `${dir}.copy`, { recursive: true })
-    renameSync(dir, `${dir}.moved`)
-    for (const other of [`${dir}.copy`, `${dir}.moved`]) {
-      t.is(externalSocketDirOf(other), undefined)
-      const lock = inhabit(t, other)
-      t.is(ensureEnsembleFile(other, 3), undefined)
-      lock.release()
-      t.is(ensureEnsembleFile(other, 3), undefined)
-      t.notDeepEqual(written(other), { version: 1, size: 3, sockets })
-    }
-  }
-})
 
 test('the newest size wins in any order of writes, and a process can still start with a former size', (t) => {
   const dir = directory(t)
@@ -128,8 +66,7 @@ test('the newest size wins in any order of writes, and a process can still start
     code: 'FOREIGN_REPLICA',
     message: /of size 3, and size 4 .* `vivarium member size 4 --dir .*`/,
   })
-  // Earlier releases refuse every format version except the first.
-  t.like(written(dir), { version: 3, size: 3, formerSizes: [1, 2], resizedAt: 20 })
+  t.like(written(dir), { version: 4, size: 3, formerSizes: [1, 2], resizedAt: 20 })
   // The sizes stay when the directory is moved.
   renameSync(dir, `${dir}.moved`)
   ensureEnsembleFile(`${dir}.moved`, 1)

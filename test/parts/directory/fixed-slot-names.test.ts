@@ -1,4 +1,4 @@
-/** The names of the sockets, locks and pipes through which processes of all releases meet. */
+/** The names of the sockets, locks and pipes through which processes meet. */
 import { createHash } from 'node:crypto'
 import {
   existsSync,
@@ -73,17 +73,4 @@ onUnix('the link to a directory with a long path is named by its user, device an
   const hash = createHash('sha256').update(`${process.getuid!()} ${dev} ${ino}`).digest('hex')
   t.is(link, join(tmpdir(), `vivarium-${hash.slice(0, 16)}`))
   t.is(readlinkSync(link), dir)
-})
-
-onUnix('the sockets of old releases have a directory that is named by a long path', (t) => {
-  const dir = join(temporaryDirectory(t), 'x'.repeat(90))
-  mkdirSync(dir)
-  markComplete(dir, 3)
-  const hash = createHash('sha256').update(dir).digest('hex')
-  t.deepEqual(JSON.parse(readFileSync(join(dir, 'ensemble.json'), 'utf8')), {
-    version: 1,
-    size: 3,
-    sockets: join(tmpdir(), `vivarium-${hash.slice(0, 24)}`),
-    inside: true,
-  })
 })

@@ -59,10 +59,10 @@ test('an instance takes its ids from its databases, and refuses a file with wron
     const message = `${path} is damaged: expected the ids of the instance as JSON, found: ${text}`
     t.throws(() => instanceIdsOf(dir), { code: 'DAMAGED', message })
   }
-  writeFileSync(path, '{"version":2}')
+  writeFileSync(path, '{"version":3}')
   t.throws(() => instanceIdsOf(dir), {
     code: 'NEWER_FORMAT',
-    message: `${path} has format 2, but this version of Vivarium reads only format 1: upgrade Vivarium`,
+    message: `${path} has format 3, but this version of Vivarium reads only formats up to 2: upgrade Vivarium`,
   })
 })
 

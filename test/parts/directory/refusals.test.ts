@@ -8,19 +8,19 @@ import { temporaryDirectory } from '../../support.js'
 test('a damaged or newer ensemble.json is refused with its content or its format', (t) => {
   const dir = temporaryDirectory(t)
   const path = join(dir, 'ensemble.json')
-  const good = { version: 3, size: 2, sockets: '' }
+  const good = { version: 4, size: 2 }
   const wrong: object[] = [{ version: 0 }, { version: '4' }]
-  for (const name of ['size', 'sockets', 'inside', 'formerSizes', 'resizedAt'])
+  for (const name of ['size', 'formerSizes', 'resizedAt'])
     wrong.push({ [name]: null })
   const texts = wrong.map((change) => JSON.stringify({ ...good, ...change }))
   for (const text of [...texts, 'null', '7', 'x'.repeat(101)]) {
     writeFileSync(path, text)
     const message = `${path} is damaged: expected the ensemble's settings as JSON, found: ${text.slice(0, 100)}`
     t.throws(() => file.sizeOf(dir), { code: 'DAMAGED', message })
-    t.deepEqual([file.externalSocketDirOf(dir), file.incompleteIn(dir)], [undefined, []])
+    t.deepEqual(file.incompleteIn(dir), [])
   }
-  writeFileSync(path, '{"version":4}')
-  const message = `${path} has format 4, but this version of Vivarium reads only formats up to 3: upgrade Vivarium`
+  writeFileSync(path, '{"version":5}')
+  const message = `${path} has format 5, but this version of Vivarium reads only formats up to 4: upgrade Vivarium`
   t.throws(() => file.sizeOf(dir), { code: 'NEWER_FORMAT', message })
   writeFileSync(path, `\ufeff${JSON.stringify(good)}`)
   t.deepEqual(file.sizesOf(dir), [2])

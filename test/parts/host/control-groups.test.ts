@@ -3,7 +3,6 @@ import fs from 'node:fs'
 import os from 'node:os'
 import type { ExecutionContext } from 'ava'
 import { VirtualTime, replaceExport } from '../thread/virtual-time.js'
-import { RELEASE_030_PROTOCOL } from '../../../lib/core/protocol/member.js'
 import { ZNODE_BYTES } from '../../../lib/core/tree/size.js'
 import { ownProcess } from '../../../lib/shell/directory/process-identity.js'
 import { MemoryLimit, fittingBytes } from '../../../lib/shell/host/memory-limit.js'
@@ -34,9 +33,9 @@ function scene(t: ExecutionContext, machineBytes: number) {
   )
   const closed = new Set<number>()
   const limit = new MemoryLimit({}, {}, (replica) => (closed.has(replica) ? undefined : {}))
-  const check = (processes: number, status: object = {}, rowShare = 0.5): void => {
-    const memory = { totalBytes: GIB, heapBytes: heapCapacityBytes(), rowShare }
-    t.deepEqual(limit.report({ ...SIZE, members } as never, { connected: [], ...status }, [0]), {
+  const check = (processes: number): void => {
+    const memory = { totalBytes: GIB, heapBytes: heapCapacityBytes(), rowShare: 0.5 }
+    t.deepEqual(limit.report({ ...SIZE, members } as never, { connected: [] }, [0]), {
       treeBytesLimit: fittingBytes({ ...memory, processes, copies: 2 * processes }, SIZE),
     })
   }
@@ -46,8 +45,6 @@ function scene(t: ExecutionContext, machineBytes: number) {
 onLinux.serial('in a container, only the members of its control groups count', (t) => {
   const { check } = scene(t, 2 * GIB)
   check(2)
-  check(2, { oldestProtocol: RELEASE_030_PROTOCOL + 1 })
-  check(2, { oldestProtocol: RELEASE_030_PROTOCOL }, 0)
 })
 
 onLinux.serial('the members of a machine are counted again after a change, or 10 s', (t) => {

@@ -121,11 +121,9 @@ test('a member advertises new voters, and asks for newer ones only without a lea
   const changes = { place: { address: 'unix:a' }, newerVoters: () => voters('unix:a', 'unix:c') }
   const { time, transport, identity, run } = await begin(t, changes)
   transport.up(memberOf(2, { voterAddresses: [[2, 'unix:d']] }), 1)
-  transport.up(memberOf(3, { protocol: 3 }), 2)
   await run()
   t.deepEqual(await run({ kind: 'voters', voters: voters('unix:b') }), ['dial 1,unix:b'])
   t.deepEqual(identity!().voterAddresses, [[1, 'unix:b']])
-  t.regex(transport.closed.join(), /^the voters have changed, [^,]*$/)
   t.deepEqual(await run(statusOf(true)), [])
   t.deepEqual(await run(statusOf(false)), [
     'dial 1,unix:a 2,unix:c',

@@ -19,9 +19,7 @@ test('a peer is refused for its id, its service, its voters or its cluster', (t)
     [{}, { service: 'a' }, 'it is an instance of "a", and this member is no instance'],
     [{ empty: true }, { empty: true, voterIds: [1, 2, 4] }, differ],
     [{}, { empty: true, voterIds: [1, 2, 4] }, undefined],
-    [{}, { protocol: 3, voterIds: [1, 2, 4] }, differ],
-    [{}, { protocol: 4, voterIds: [1, 2, 4] }, undefined],
-    [{}, { protocol: 3 }, undefined],
+    [{}, { voterIds: [1, 2, 4] }, undefined],
     [{}, { clusterId: 'c2' }, FOREIGN],
     [{}, { clusterId: '' }, undefined],
     [{ clusterId: '' }, {}, undefined],
@@ -30,12 +28,6 @@ test('a peer is refused for its id, its service, its voters or its cluster', (t)
   ]
   for (const [own, peer, reason] of rows)
     t.is(new Admission([1, 2, 3]).objectionTo(memberOf(1, own), memberOf(2, peer)), reason)
-  const changed = new Admission([1, 2, 3])
-  changed.changed([1, 2])
-  t.is(
-    changed.objectionTo(memberOf(1), memberOf(2, { protocol: 3 })),
-    'the voters have changed, and its release does not know such changes: upgrade it',
-  )
 })
 
 test('foreign voters cause one warning, and a failure when no quorum is left', (t) => {

@@ -32,7 +32,6 @@ interface Link {
 
 export class Node {
   /** The version that its peers see in the handshake. */
-  protocol: number = PROTOCOL_VERSION
   readonly id: number
   disk: Disk
   replica: Replica | undefined
@@ -327,7 +326,7 @@ export class Cluster {
           kind: 'linkUp',
           link: link.number,
           member: {
-            protocol: peer.protocol,
+            protocol: PROTOCOL_VERSION,
             clusterId: peer.identity.clusterId,
             databaseId: peer.identity.databaseId,
             empty: peer.identity.empty,

@@ -5,9 +5,7 @@ import { DeathWatch } from '../../../lib/core/replica/leader/death-watch.js'
 import { Leases } from '../../../lib/core/replica/leader/leases.js'
 import { Publication } from '../../../lib/core/replica/leader/publication.js'
 import { ownerOf } from '../../../lib/core/replica/leader/waiters.js'
-import { OldestMember } from '../../../lib/core/replica/oldest-member.js'
 import { PendingSyncs } from '../../../lib/core/replica/pending-syncs.js'
-import { PROTOCOL_VERSION } from '../../../lib/core/protocol/member.js'
 import type { Effect } from '../../../lib/core/replica/effect.js'
 import { Links } from '../../../lib/core/zab/links.js'
 import { memberOf } from '../transport/support.js'
@@ -140,7 +138,7 @@ test('the requests of a session follow its large one in that lane until it is ap
   const lanes = (lastCxid: number, ...requests: never[]): string[] => {
     const tree = { sessions: new Map([[1, { attached: 1, lastCxid }]]) } as never
     return forwards
-      .messages(requests, tree, PROTOCOL_VERSION)
+      .messages(requests, tree)
       .map(
         (message) => `${message.requests.length} ${message.isLarge === true ? 'large' : 'small'}`,
       )
@@ -155,67 +153,4 @@ test('the requests of a session follow its large one in that lane until it is ap
   t.deepEqual(lanes(4, small(5)), ['1 small'])
   const half = request(1, 6, 2 ** 19)
   t.deepEqual(lanes(5, half, half, small(7)), ['2 large', '1 large'])
-})
-
-test('an old leader gets only requests that it can read', (t) => {
-  const check = { kind: 'check', path: '/a', zxid: 5 }
-  const parted = { kind: 'multi', operations: [check], parts: {} }
-  const withTokens = (writesTokens?: true) => ({ ...parted, parts: { writesTokens } })
-  const abandoned = { kind: 'closeSession', isAbandoned: true }
-  const checked = { kind: 'multi', operations: [check] }
-  const add = { id: 4, address: 'a', client: 'c' }
-  const voter = { kind: 'reconfigure', add: { ...add, electionPort: 1 } }
-  const observer = { kind: 'reconfigure', add: { ...add, isObserver: true } }
-  const refused = {
-    kind: 'create',
-    path: '/',
-    data: undefined,
-    ephemeral: false,
-    sequential: false,
-  }
-  for (const [protocol, body, sent] of [
-    [13, withTokens(true), withTokens(true)],
-    [12, withTokens(true), withTokens(undefined)],
-    [13, abandoned, abandoned],
-    [12, abandoned, { kind: 'closeSession' }],
-    [10, parted, parted],
-    [9, parted, { kind: 'multi', operations: [] }],
-    [7, checked, checked],
-    [6, checked, { kind: 'multi', operations: [{ ...check, zxid: undefined }] }],
-    [6, observer, observer],
-    [5, observer, refused],
-    [4, voter, { kind: 'reconfigure', add }],
-    [3, voter, refused],
-    [3, { kind: 'sync' }, { kind: 'sync' }],
-  ] as const) {
-    const request = { kind: 'request', session: 1, cxid: 1 }
-    t.deepEqual(
-      new Forwards(1000).messages([{ ...request, body } as never], {} as never, protocol),
-      [{ kind: 'forward', requests: [{ ...request, body: sent }], isLarge: false }],
-    )
-  }
-})
-
-test('an old voter counts at once, is announced, and counts for a minute after it has gone', (t) => {
-  const [links, effects] = [new Links(), [] as Effect[]]
-  const oldest = new OldestMember(links)
-  const protocolAt = (now: number): number => {
-    oldest.update(now, effects)
-    return oldest.protocol
-  }
-  const announced = (protocol: number) => [
-    { kind: 'send', link: 1, message: { kind: 'oldestPeer', protocol } },
-  ]
-  links.up(1, memberOf(2), 0)
-  t.deepEqual([protocolAt(0), effects.length], [PROTOCOL_VERSION, 0])
-  links.up(2, memberOf(3, { protocol: 9 }), 0)
-  t.deepEqual([protocolAt(20_000), effects.splice(0)], [9, announced(9)])
-  links.down(2)
-  t.deepEqual([21_000, 80_999, 81_000].map(protocolAt), [9, 9, PROTOCOL_VERSION])
-  t.deepEqual(effects.splice(0), announced(PROTOCOL_VERSION))
-  oldest.onMessage(1, 10)
-  t.deepEqual([protocolAt(82_000), effects.length], [10, 0])
-  // An observer may be a command, which ends within seconds.
-  links.up(3, memberOf(4, { protocol: 8, role: 'observer' }), 0)
-  t.deepEqual([90_000, 99_999, 100_000].map(protocolAt), [10, 10, 8])
 })

@@ -24,31 +24,27 @@ function follower(timing: object = DEFAULT_REPLICA_TIMING) {
     emit: (effect: Effect) => sent.push(effect.kind === 'send' ? effect.message : effect),
   } as never)
   const flush = (mono: number): number => uplink.flush({ mono, wall: 0 }, {} as never)
-  const begin = (protocol: number): void => {
-    const link = { link: 2, member: memberOf(2, { protocol }) }
+  const begin = (): void => {
+    const link = { link: 2, member: memberOf(2) }
     uplink.begin({ mono: 0, wall: 0 }, link as never, {} as never)
   }
   return { uplink, views, sent, counts, flush, begin }
 }
 
-test('a new leader gets the watches, requests and syncs that it can read', (t) => {
+test('a new leader gets the watches, requests and syncs', (t) => {
   const watching = { kind: 'watching', added: [7], removed: [] }
   const forward = { kind: 'forward', requests: [request, request], isLarge: false }
-  const unanswered = { kind: 'view', view: 1, input: { kind: 'synced', round: 4, zxid: undefined } }
   const unpaced = { ...DEFAULT_REPLICA_TIMING, pace: undefined }
-  const rows: [protocol: number, messages: object[], timing?: object][] = [
-    [8, [watching, forward, { kind: 'sync', number: 1 }]],
-    [8, [forward, { kind: 'sync', number: 1 }], unpaced],
-    [7, [watching, forward, unanswered]],
-    [6, [watching, forward, unanswered]],
-    [5, [forward, unanswered]],
+  const rows: [messages: object[], timing?: object][] = [
+    [[watching, forward, { kind: 'sync', number: 1 }]],
+    [[forward, { kind: 'sync', number: 1 }], unpaced],
   ]
-  for (const [protocol, messages, timing] of rows) {
+  for (const [messages, timing] of rows) {
     const { views, sent, counts, flush, begin } = follower(timing)
     views.watched.count(7, 1)
     views.syncs.add(1, 4)
     flush(0)
-    begin(protocol)
+    begin()
     flush(0)
     flush(0)
     t.deepEqual([sent, counts], [messages, { resubmissions: 2, forwardsSent: 2, syncRounds: 1 }])
@@ -57,7 +53,7 @@ test('a new leader gets the watches, requests and syncs that it can read', (t) =
 
 test('heartbeats go to a leader at most once in a tick', (t) => {
   const { uplink, views, sent, flush, begin } = follower()
-  begin(8)
+  begin()
   sent.length = 0
   t.is(flush(990), Infinity)
   views.hasHeartbeats = true

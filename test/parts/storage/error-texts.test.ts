@@ -79,7 +79,7 @@ test('a file that is no whole backup of this format is refused with what it is',
   const whole = readFileSync(path, 'latin1')
   t.deepEqual(written, { zxid: 7, digest: 8, path, bytes: whole.length })
   const format = (number: number) =>
-    `has backup format ${number}, expected 2; read it with the version of vivarium that wrote it`
+    `has backup format ${number}, expected 2 to 3; read it with the version of vivarium that wrote it`
   const cut = `is cut or changed: it has ${whole.length - 1} bytes, and its end is missing`
   const wrong = 'is damaged: a checksum is wrong in the part that begins at byte 26'
   for (const [text, code, message] of [

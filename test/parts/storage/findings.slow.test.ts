@@ -55,7 +55,7 @@ const positioned = (base: number, last: number, snapshot: number): string =>
 test('an inspection counts the rows and bytes of the log and of each snapshot', (t) => {
   const { path, bytes, after } = stored(t)
   const found = after('')
-  t.like(found, { bytes, walBytes: 0, format: 2, damagedPath: undefined })
+  t.like(found, { bytes, walBytes: 0, format: 3, damagedPath: undefined })
   t.is(
     found.checks.map(({ name, problem = 'ok' }) => `${name} ${problem}`).join(),
     'header ok,write-ahead log ok,durable variables ok,positions ok,nothing is missing ok,log ok,snapshots ok,recovery ok',

@@ -97,7 +97,7 @@ test('an idle file shrinks if 48 MiB and half of it are free, and little must be
     run(new Housekeeping(database as never, () => void made.push('checkpoint')))
     return made.join()
   }
-  const shrunk = 'checkpoint,VACUUM,checkpoint,user_version = 2'
+  const shrunk = 'checkpoint,VACUUM,checkpoint,user_version = 3'
   const step = (keeper: Housekeeping) => void keeper.step(at(0), NONE)
   const start = (keeper: Housekeeping) => keeper.shrink(Infinity)
   t.deepEqual([calls(48, 32, step), calls(47, 1, step), calls(99, 33, step)], [shrunk, '', ''])

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { connect } from '../../../lib/shell/storage/sqlite.js'
 import test from 'ava'
 import { makeZxid } from '../../../lib/core/protocol/zxid.js'
-import { FORMAT_VERSION } from '../../../lib/shell/storage/database-file.js'
+import { FORMAT_VERSION, OLDEST_FORMAT_VERSION } from '../../../lib/shell/storage/database-file.js'
 import { StorageError } from '../../../lib/shell/storage/storage-error.js'
 import { encodeTxn } from '../../../lib/shell/wire/txn.js'
 import { testConformance } from './conformance.js'
@@ -190,7 +190,7 @@ test('a database of an older format is refused, but not as damaged, and not chan
   const directory = temporaryDirectory(t)
   const path = join(directory, '1.db')
   fill(directory)
-  edit(path, `PRAGMA user_version = ${FORMAT_VERSION - 1}`)
+  edit(path, `PRAGMA user_version = ${OLDEST_FORMAT_VERSION - 1}`)
   const before = readFileSync(path)
   t.throws(() => sqliteIn(directory).open(), {
     instanceOf: StorageError,

@@ -74,7 +74,6 @@ test('a message between replicas is traced in the terms of ZooKeeper', (t) => {
     ['commitIfDurable', { zxid: A }, 'COMMITIFDURABLE 1:2'],
     ['ping', { number: 4 }, 'PING 4'],
     ['pong', { number: 4 }, 'PING 4 answered'],
-    ['oldestPeer', { protocol: 4 }, 'OLDESTPEER 4'],
     ['standing', {}, 'STANDING'],
     ['standing', { isLeaving: true }, 'STANDING leaving'],
     ['verdict', {}, 'VERDICT'],

@@ -144,8 +144,7 @@ test('a second process with the id of a linked member is refused, and told why i
   const twin =
     'ID_IN_USE: two processes use id 2: this member is linked with one, and refuses the other'
   for (const [changes, isRefused, told] of [
-    [{ incarnationKey: 9, protocol: 9 }, true, ID_IN_USE],
-    [{ incarnationKey: 9, protocol: 8 }, true, ''],
+    [{ incarnationKey: 9 }, true, ID_IN_USE],
     [{ incarnationKey: 9, service: 's' }, false, ''],
     [{}, false, ''],
   ] as const) {
@@ -185,7 +184,7 @@ test('the policy refuses a peer with its own reason', async (t) => {
 
 test('a quiet peer with an address is asked after 4 s, and loses its link after 10 s', async (t) => {
   const { clock, news, link } = await scripted(t)
-  const { own, dial } = await link(memberOf(2, { address: 'tcp://b:1', protocol: 9 }))
+  const { own, dial } = await link(memberOf(2, { address: 'tcp://b:1' }))
   const sent = (): Buffer => dial.written.subarray(-16)
   await clock.advance(300)
   own.push(receiptOf(0, 0, true).joined)
@@ -198,14 +197,12 @@ test('a quiet peer with an address is asked after 4 s, and loses its link after 
   t.deepEqual(sent(), receiptOf(0, 1, true).joined)
   t.is(await clock.msUntil(() => own.destroyed), 6000)
   t.deepEqual(news(), ['down 2: the peer is silent'])
-  for (const changes of [{ address: 'tcp://b:1', protocol: 8 }, {}]) {
-    const quiet = await link(memberOf(2, changes))
-    await clock.advance(20_000)
-    quiet.own.push(receiptOf(1, 0).joined)
-    await clock.advance()
-    const reason = 'the peer acknowledged 1 bytes, more than are in transit'
-    t.deepEqual(news(), ['up 2', `FRAME_DAMAGED: ${reason}`, `down 2: ${reason}`])
-  }
+  const quiet = await link(memberOf(2))
+  await clock.advance(20_000)
+  quiet.own.push(receiptOf(1, 0).joined)
+  await clock.advance()
+  const reason = 'the peer acknowledged 1 bytes, more than are in transit'
+  t.deepEqual(news(), ['up 2', `FRAME_DAMAGED: ${reason}`, `down 2: ${reason}`])
 })
 
 test('a guest is dialled back, at its own host instead of a wildcard that includes that host', async (t) => {

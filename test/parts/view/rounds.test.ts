@@ -93,9 +93,9 @@ test('syncs ask the leader unless the only voter has published a txn that the Vi
     t.deepEqual(syncing(changes).sync(2), ['ask 1'])
 })
 
-test('a round ends with its txn and with any later round, or fails over to a txn', (t) => {
+test('a round ends with its txn and with any later round', (t) => {
   const { view, rounds, sync } = syncing({ hasWrites: true })
-  const answer = (round: number, zxid: number | undefined): unknown[] => {
+  const answer = (round: number, zxid: number): unknown[] => {
     rounds.onAnswer(round, zxid)
     rounds.settle()
     return sync(0)
@@ -104,6 +104,4 @@ test('a round ends with its txn and with any later round, or fails over to a txn
   t.deepEqual(answer(2, 11), [])
   view.localState.lastZxid = 11
   t.deepEqual(answer(1, 11), [true, true])
-  t.deepEqual([answer(2, undefined), rounds.lastNeedingTxn], [[], 0])
-  t.deepEqual([answer(3, undefined), rounds.lastNeedingTxn], [[false], 3])
 })

@@ -115,7 +115,6 @@ export const MESSAGES: Makers<Message> = {
     isLeaving: bool(random),
   }),
   verdict: (random) => ({ kind: 'verdict', isSettled: bool(random), isReleased: bool(random) }),
-  oldestPeer: (random) => ({ kind: 'oldestPeer', protocol: bool(random) ? 9 : 10 }),
   directLink: (random) => ({ kind: 'directLink', id: bool(random) ? zxid(random) : undefined }),
 }
 
@@ -147,7 +146,6 @@ export function status(random: Random): ReplicaStatus {
     clusterId: name(random),
     waitingFor: bool(random) ? undefined : 'replica 2',
     isSettled: bool(random) ? bool(random) : undefined,
-    oldestProtocol: bool(random) ? 9 : undefined,
     electionTimeoutMs: bool(random) ? 1500 : undefined,
     spansMachines: bool(random) || undefined,
     epochEnds: bool(random) ? undefined : [count(random)],
@@ -211,7 +209,7 @@ export const VIEW_INPUTS: Makers<ViewInput> = {
     view: random.integer(5),
   }),
   synced: (random) => {
-    return { kind: 'synced', round: random.uint32(), zxid: bool(random) ? zxid(random) : undefined }
+    return { kind: 'synced', round: random.uint32(), zxid: zxid(random) }
   },
   snapshotBegin: () => ({ kind: 'snapshotBegin' }),
   snapshotNodes: (random) => ({

@@ -175,7 +175,6 @@ export function describeMessage(message: Message): string {
     case 'synced':
     case 'standing':
     case 'verdict':
-    case 'oldestPeer':
     case 'directLink':
       return message.kind
     default:

@@ -141,28 +141,3 @@ testWithMounts('processes with and without /proc find each other', async (t) => 
   // One link for the directory whose path is too long.
   t.is(readdirSync(env.TMPDIR).length, 1)
 })
-
-onUnix.serial(
-  'new processes join those of an earlier release in the temporary directory',
-  async (t) => {
-    const base = temporaryDirectory(t, '/tmp')
-    const dir = made(base, 'l'.repeat(150))
-    const sockets = join(
-      base,
-      `vivarium-${createHash('sha256').update(dir).digest('hex').slice(0, 24)}`,
-    )
-    mkdirSync(sockets)
-    writeFileSync(join(dir, 'ensemble.json'), JSON.stringify({ version: 1, size: 1, sockets }))
-    // This lock simulates a running process of the earlier release.
-    const lock = new SlotLock(join(dir, '9.lock'))
-    lock.acquire()
-    t.teardown(() => lock.release())
-    const remotes = [await Remote.join(t, { dir }), await Remote.join(t, { dir })]
-    t.deepEqual(readdirSync(sockets).sort(), ['1.sock', '2.sock'])
-    await expectOne(t, remotes)
-    lock.release()
-    const zk = await joinWith({ dir }, {})
-    t.deepEqual([readdirSync(sockets), existsSync(join(dir, '1.sock'))], [[], true])
-    await zk.close()
-  },
-)

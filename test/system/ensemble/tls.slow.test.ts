@@ -5,7 +5,6 @@ import { join } from '../../../lib/index.js'
 import type { Session } from '../../../lib/index.js'
 import type { JoinOptions } from '../../../lib/app/join/join-options.js'
 import { Authority, HAS_OPENSSL, type Issued } from '../../parts/tls/authority.js'
-import { releasedBuilds } from '../releases/builds.js'
 import { Remote } from '../remote.js'
 import { eventually, freePorts, temporaryDirectory } from '../../support.js'
 import { IS_LINUX } from '../../systems.js'
@@ -13,8 +12,6 @@ import { IS_LINUX } from '../../systems.js'
 // Every address of 127.0.0.0/8 is this machine's on Linux only.
 const canRun = HAS_OPENSSL && IS_LINUX
 const test = (canRun ? anyTest : anyTest.skip) as TestFn
-const { builds } = await releasedBuilds()
-const withRelease = builds.length > 0 ? test : anyTest.skip
 
 const authority = canRun ? new Authority() : (undefined as unknown as Authority)
 anyTest.after.always(() => authority?.remove())
@@ -90,9 +87,7 @@ test('a further process on the machine of a member joins by the same certificate
   t.is(await beside.close(), 0)
 })
 
-withRelease('while plain links are allowed, members of the last release take part', async (t) => {
-  const last = builds.at(-1)!
-  const released = (await import(`${last.library}index.js`)) as { readonly join: typeof join }
+test('while plain links are allowed, members without TLS take part', async (t) => {
   const dir = temporaryDirectory(t)
   const port = await freePorts(1)
   const address = (id: number): string => `tcp://${hostOf(id)}:${port}`
@@ -103,8 +98,8 @@ withRelease('while plain links are allowed, members of the last release take par
   const tls = { ...certificateOf(1), ca: authority.ca, allowPlain: true }
   const sessions = await Promise.all([
     join({ ...optionsOf(1), tls }),
-    released.join(optionsOf(2)),
-    released.join(optionsOf(3)),
+    join(optionsOf(2)),
+    join(optionsOf(3)),
   ])
   t.teardown(() => Promise.all(sessions.map((session) => session.close())))
   await sessions[0].create('/a', 'from both')

@@ -72,13 +72,3 @@ onUnix('an idle link stays, and carries only a few signs of life', async (t) => 
   for (const host of pair.hosts) t.deepEqual([host.of('down'), host.frames], [[], []])
   t.true(pair.chunks > 0 && pair.chunks < 10, `${pair.chunks} chunks`)
 })
-
-onUnix(
-  'an idle link to an older release stays, and carries nothing that it cannot read',
-  async (t) => {
-    const pair = await linked(t, { protocol: 8 })
-    await delay(LONG_MS)
-    for (const host of pair.hosts) t.deepEqual(host.of('down'), [])
-    t.is(pair.chunks, 0)
-  },
-)
