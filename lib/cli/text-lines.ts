@@ -1,6 +1,6 @@
 /**
  * Splits a stream of bytes into lines of text, with a limit on their length. `vivarium import`
- * reads its file this way. `node:readline` has no such limit, and replaces invalid bytes in silence.
+ * reads its file this way. `node:readline` has no such limit, and hides invalid bytes.
  */
 import { NOT_UTF8, decodeUserText } from '../app/api/user-text.js'
 

@@ -64,7 +64,7 @@ export class EnvFile {
   }
 }
 
-/** Says why dotenv's value is probably not what was meant. It shows no value: that may be secret. */
+/** Says why dotenv's value is probably not what was meant. It never shows the value. */
 function faultOf(text: string, name: string, value: string): string | undefined {
   // As in "C:\repo".
   if (/\r(?!\n)/.test(value))
