@@ -7,13 +7,14 @@
  * is listed.
  */
 import { setTimeout as delay } from 'node:timers/promises'
+import { codeOf } from '../../core/base/kind.js'
 import { OLDEST_PROTOCOL_VERSION, PROTOCOL_VERSION } from '../../core/protocol/member.js'
 import type { Member } from '../../core/protocol/member.js'
 import { olderReleaseError } from '../../core/protocol/upgrade.js'
 import { checkNoOlderProcess, isUpgraded } from '../directory/format-upgrade.js'
 import { isAnswered } from '../directory/probe.js'
 import type { Ensemble, InstanceEnsemble } from '../directory/slots.js'
-import { handledElsewhere, isOneOf } from '../logging/ignored-errors.js'
+import { handledElsewhere } from '../logging/ignored-errors.js'
 import { SocketTransport } from '../transport/socket-transport.js'
 import type { TransportEvents } from '../transport/transport.js'
 import type { ThreadOptions } from './thread-options.js'
@@ -93,7 +94,7 @@ async function greetMembers(
       while (!isOver()) await delay(PAUSE_MS)
     } catch (error) {
       // Another process of this directory may be making the same check.
-      if (!isOneOf(error, 'ADDRESS_IN_USE')) throw error
+      if (codeOf(error) !== 'ADDRESS_IN_USE') throw error
       await delay(PAUSE_MS)
     } finally {
       await transport.close()

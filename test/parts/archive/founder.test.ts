@@ -116,7 +116,10 @@ test('a claim needs a service, a cluster id and an epoch, and may have a BOM', a
   const claim = { service: 's', clusterId: 'c', epoch: 1 }
   const read = (text: string) => readClaim({ read: async () => text } as never, 1)
   const textWith = (more: object) => JSON.stringify({ ...claim, ...more })
-  t.deepEqual(await read(`\ufeff${textWith({ format: '2', after: 1, restoredAt: '' })}`), { ...claim, isOlder: true })
+  t.deepEqual(await read(`\ufeff${textWith({ format: '2', after: 1, restoredAt: '' })}`), {
+    ...claim,
+    isOlder: true,
+  })
   for (const text of ['', ...[{ service: 1 }, { clusterId: 1 }, { epoch: 1.5 }].map(textWith)])
     await t.throwsAsync(read(text), { code: 'DAMAGED', message: /^00000001.claim is damaged/ })
   await t.throwsAsync(read(textWith({ format: 3 })), { message: /has format 3, .* up to 2/ })

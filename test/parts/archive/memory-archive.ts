@@ -53,7 +53,7 @@ export class MemoryArchive implements ArchiveEnv {
   claim(generation: number, more: Partial<Claim> = {}): this {
     this.stored.set(
       claimNameOf(generation),
-      JSON.stringify({ service: 'shop', clusterId: OWN, epoch: 0, ...more }),
+      JSON.stringify({ format: 2, service: 'shop', clusterId: OWN, epoch: 0, ...more }),
     )
     return this
   }

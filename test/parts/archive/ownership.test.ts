@@ -213,7 +213,6 @@ test('a voter that keeps its epoch deletes its former end before its first backu
   machine.start(true).write('second')
   await site.pass(1)
   t.is(site.newest.at(-1), 'second')
-  // Founders of 0.4.0 would take any such file for an orderly end.
   t.notRegex([...site.stored.keys()].join(), /ended/)
 })
 

@@ -103,7 +103,10 @@ test('a subtree can be imported into a running ensemble by its directory alone',
   t.is(zk.replica.status().peers.length, 1)
   const made = await vivarium(['import', '--dir', dir, '/app'], input)
   t.is(made.stdout, changes, made.stderr)
-  t.is((await vivarium(['export', '--plain', '--dir', dir, '/app'])).stdout, `{"exportFormat":2}\n${input}\n`)
+  t.is(
+    (await vivarium(['export', '--plain', '--dir', dir, '/app'])).stdout,
+    `{"exportFormat":2}\n${input}\n`,
+  )
   t.is((await vivarium(['import', '--dir', dir, '/app'], input)).stdout, '')
 
   const own = '{"path":"/","acl":["auth::r"]}'

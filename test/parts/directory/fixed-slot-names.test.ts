@@ -1,19 +1,11 @@
 /** The names of the sockets, locks and pipes through which processes meet. */
 import { createHash } from 'node:crypto'
-import {
-  existsSync,
-  mkdirSync,
-  readFileSync,
-  readlinkSync,
-  statSync,
-  unlinkSync,
-  writeFileSync,
-} from 'node:fs'
+import { existsSync, mkdirSync, readlinkSync, statSync, unlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import test from 'ava'
 import { undoInterruptedExchange } from '../../../lib/app/tools/exchange.js'
-import { markComplete, markIncomplete } from '../../../lib/shell/directory/ensemble-file.js'
+import { markIncomplete } from '../../../lib/shell/directory/ensemble-file.js'
 import { openLivenessSocket } from '../../../lib/shell/directory/liveness-socket.js'
 import { SharedDirectory } from '../../../lib/shell/directory/shared-directory.js'
 import { ListedSlots, SharedSlots } from '../../../lib/shell/directory/slots.js'

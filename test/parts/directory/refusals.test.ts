@@ -10,8 +10,7 @@ test('a damaged or newer ensemble.json is refused with its content or its format
   const path = join(dir, 'ensemble.json')
   const good = { version: 4, size: 2 }
   const wrong: object[] = [{ version: 0 }, { version: '4' }]
-  for (const name of ['size', 'formerSizes', 'resizedAt'])
-    wrong.push({ [name]: null })
+  for (const name of ['size', 'formerSizes', 'resizedAt']) wrong.push({ [name]: null })
   const texts = wrong.map((change) => JSON.stringify({ ...good, ...change }))
   for (const text of [...texts, 'null', '7', 'x'.repeat(101)]) {
     writeFileSync(path, text)

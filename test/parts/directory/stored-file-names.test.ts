@@ -1,7 +1,4 @@
-/**
- * The file names and identifiers that 0.7.0 uses in data directories and archives. Releases find
- * each other's files by them, so they must never change.
- */
+/** The file names and identifiers in data directories and archives, which are a stored format. */
 import { join } from 'node:path'
 import test from 'ava'
 import { FIRST_BACKUP, claimNameOf, nameOf } from '../../../lib/app/archive/listing.js'

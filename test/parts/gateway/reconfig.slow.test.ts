@@ -5,11 +5,9 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join as joinPath } from 'node:path'
 import { serve } from '../../../lib/gateway/index.js'
-import { Forwards } from '../../../lib/core/replica/forward.js'
 import { join } from '../../../lib/app/join/join.js'
 import type { Session } from '../../../lib/app/session/session.js'
 import { digestIdentity } from '../../../lib/app/api/auth.js'
-import { Tree } from '../../../lib/core/tree/tree.js'
 import { eventually, freePorts, temporaryDirectory } from '../../support.js'
 import type { RawClient } from './raw-client.js'
 import { client, served } from './support.js'
@@ -179,18 +177,4 @@ test('a voter that is listed as an observer goes on without its vote, and can ge
     await second!.create(`/${role}`)
     t.deepEqual(second!.replica.status().voters, [...voters])
   }
-})
-
-test('a leader of the last release gets only changes that it can decode', (t) => {
-  const add = { id: 9, address: 'tcp://a:1', client: undefined }
-  const forwarded = (more: object): unknown => {
-    const body = { kind: 'reconfigure', version: -1, add: { ...add, ...more } } as const
-    const request = { kind: 'request', session: 1, cxid: 1, settled: 0, body } as const
-    const [sent] = new Forwards(Infinity).messages([request], new Tree(), 5)[0]!.requests
-    return (
-      sent?.kind === 'request' && (sent.body.kind === 'reconfigure' ? sent.body.add : 'refused')
-    )
-  }
-  t.deepEqual(forwarded({ electionPort: 2 }), add)
-  t.is(forwarded({ isObserver: true }), 'refused')
 })

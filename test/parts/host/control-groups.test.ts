@@ -33,9 +33,9 @@ function scene(t: ExecutionContext, machineBytes: number) {
   )
   const closed = new Set<number>()
   const limit = new MemoryLimit({}, {}, (replica) => (closed.has(replica) ? undefined : {}))
-  const check = (processes: number): void => {
+  const check = (processes: number, status: object = {}): void => {
     const memory = { totalBytes: GIB, heapBytes: heapCapacityBytes(), rowShare: 0.5 }
-    t.deepEqual(limit.report({ ...SIZE, members } as never, { connected: [] }, [0]), {
+    t.deepEqual(limit.report({ ...SIZE, members } as never, { connected: [], ...status }, [0]), {
       treeBytesLimit: fittingBytes({ ...memory, processes, copies: 2 * processes }, SIZE),
     })
   }

@@ -6,7 +6,6 @@ import { Leases } from '../../../lib/core/replica/leader/leases.js'
 import { Publication } from '../../../lib/core/replica/leader/publication.js'
 import { ownerOf } from '../../../lib/core/replica/leader/waiters.js'
 import { PendingSyncs } from '../../../lib/core/replica/pending-syncs.js'
-import type { Effect } from '../../../lib/core/replica/effect.js'
 import { Links } from '../../../lib/core/zab/links.js'
 import { memberOf } from '../transport/support.js'
 

@@ -35,7 +35,7 @@ test('only the znode of a worker has no token', (t) => {
   t.deepEqual(next, [100, 111, 111, 111, 111])
 })
 
-test('a consumer of 0.7.0 gets the zxids right before its txn', (t) => {
+test('a consumer that asks for no written tokens gets the zxids right before its txn', (t) => {
   const tokens = new Tokens(100)
   t.deepEqual(
     [0, 1, 2].map((padding) => tokens.needsPadding(batch(3), 200 + padding, padding)),

@@ -13,7 +13,7 @@ import {
   type SocketTransportOptions,
 } from '../../../lib/shell/transport/socket-transport.js'
 import type { Refusal } from '../../../lib/shell/transport/transport.js'
-import { FakePeer, framed, lengthOf, oldMemberOf } from './fake-peer.js'
+import { FakePeer, framed, lengthOf } from './fake-peer.js'
 import { Recorder, memberOf, temporaryDirectory } from './support.js'
 
 interface Scene {
@@ -184,14 +184,14 @@ scene('a process that is not a peer, or claims to be this replica, is refused', 
 
 scene('the protocol version is checked before anything else', async (given) => {
   const { host, peer, t } = given
-  const newer = peer.hello({ member: oldMemberOf(2, { protocol: PROTOCOL_VERSION + 1 }) })
+  const newer = peer.hello({ member: memberOf(2, { protocol: PROTOCOL_VERSION + 1 }) })
   await expectUndisturbed(given, async () => {
     await expectRefusal(given, framed(newer), 'PROTOCOL_VERSION')
     // A HELLO of a future version, whose layout differs after the version number.
     await expectRefusal(given, framed(newer.subarray(0, 14)), 'PROTOCOL_VERSION')
     await expectRefusal(
       given,
-      framed(peer.hello({ member: oldMemberOf(2, { protocol: 0 }) })),
+      framed(peer.hello({ member: memberOf(2, { protocol: 0 }) })),
       'PROTOCOL_VERSION',
     )
   })

@@ -5,7 +5,6 @@
 import { randomBytes } from 'node:crypto'
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import type { Member } from '../../../lib/core/protocol/member.js'
-import { OLDEST_PROTOCOL_VERSION } from '../../../lib/core/protocol/member.js'
 import {
   decodeHandshake,
   encodeAnswer,
@@ -19,12 +18,6 @@ import { prove } from '../../../lib/shell/tls/proofs.js'
 import { memberOf } from './support.js'
 
 const ANY_VERSION = { protocol: Infinity, oldestProtocol: 0 }
-
-/** Returns a member of the last release. */
-export function oldMemberOf(replicaId: number, changes: Partial<Member> = {}): Member {
-  const { oldestProtocol: _, ...member } = memberOf(replicaId)
-  return { ...member, protocol: OLDEST_PROTOCOL_VERSION, ...changes }
-}
 
 /** One socket, with its received frames and its end. */
 export class Wire {

@@ -11,7 +11,7 @@ import {
   SocketTransport,
   type SocketTransportOptions,
 } from '../../../lib/shell/transport/socket-transport.js'
-import { FakePeer, framed, oldMemberOf } from './fake-peer.js'
+import { FakePeer, framed } from './fake-peer.js'
 import { Recorder, freePort, memberOf, openResources, temporaryDirectory } from './support.js'
 
 interface Scene {
@@ -39,7 +39,7 @@ function scene(
     const directory = temporaryDirectory()
     const path = (name: string): string => join(directory.path, name)
     const guestAt = (name: string): FakePeer => {
-      const member = oldMemberOf(4, { role: 'observer', address: `unix:${path(name)}` })
+      const member = memberOf(4, { role: 'observer', address: `unix:${path(name)}` })
       return FakePeer.create({
         path: path(name),
         targetPath: path('1'),

@@ -3,18 +3,13 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setImmediate as tick } from 'node:timers/promises'
-import {
-  OLDEST_PROTOCOL_VERSION,
-  PROTOCOL_VERSION,
-  type Member,
-} from '../../../lib/core/protocol/member.js'
+import { PROTOCOL_VERSION, type Member } from '../../../lib/core/protocol/member.js'
 import type { Link, Refusal, TransportEvents } from '../../../lib/shell/transport/transport.js'
 import { freePorts } from '../../support.js'
 
 export function memberOf(replicaId: number, changes: Partial<Member> = {}): Member {
   return {
     protocol: PROTOCOL_VERSION,
-    oldestProtocol: OLDEST_PROTOCOL_VERSION,
     clusterId: 'c1',
     replicaId,
     voterIds: [1, 2, 3],

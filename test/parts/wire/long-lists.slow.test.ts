@@ -4,7 +4,6 @@ import test from 'ava'
 import { FRAME_BYTES_MAX, SNAPSHOT_SLICE_BYTES } from '../../../lib/core/base/limits.js'
 import type { Acl, Identity } from '../../../lib/core/protocol/acl.js'
 import type { Request, RequestBody } from '../../../lib/core/protocol/request.js'
-import { PROTOCOL_VERSION } from '../../../lib/core/protocol/member.js'
 import { Forwards } from '../../../lib/core/replica/forward.js'
 import { Overlay } from '../../../lib/core/tree/leader/overlay.js'
 import { prepare, prepareCreateSession } from '../../../lib/core/tree/leader/prepare.js'
@@ -41,7 +40,7 @@ function create(path: string): RequestBody {
 }
 
 function forwarded(sent: readonly Request[]): readonly Request[] {
-  const messages = new Forwards(Infinity).messages(sent, new Tree(), PROTOCOL_VERSION)
+  const messages = new Forwards(Infinity).messages(sent, new Tree())
   const frames = messages.flatMap((message) => encodeFrames([message]))
   for (const frame of frames) if (frame.length > FRAME_BYTES_MAX) throw new Error('too long')
   return frames.flatMap((frame) => {

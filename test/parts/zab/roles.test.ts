@@ -268,13 +268,11 @@ test('an elected leader waits three seconds for followers, and ten for their pro
 })
 
 test('a follower that waits for its own request may commit it, and then gets no COMMIT', (t) => {
-  for (const [protocol, registration, early, late] of [
-    [5, undefined, ['commitIfDurable'], []],
-    [4, undefined, [], ['commit']],
-    [5, { voterIds: [1, 2, 3], removed: undefined }, [], ['commit']],
+  for (const [registration, early, late] of [
+    [undefined, ['commitIfDurable'], []],
+    [{ voterIds: [1, 2, 3], removed: undefined }, [], ['commit']],
   ] as const) {
-    const { zab, leading, receive } = leader(3)
-    Object.assign(zab.links.get(2)!.member, { protocol })
+    const { leading, receive } = leader(3)
     leading.onForward(2)
     leading.propose(NEXT, 0, registration)
     // The leader's disk finishes with the first message that it receives.

@@ -31,7 +31,7 @@ export const FEWER_WRITES: readonly Bug[] = [
   },
   {
     name: 'old-consumer-unpadded',
-    description: 'a consumer of 0.7.0 gets no empty txns for its tokens',
+    description: 'a consumer without written tokens gets no empty txns for them',
     edits: [['core/replica/leader/tokens.js', 'writesTokens === true ? zxid', 'true ? zxid']],
     checks: [{ kind: 'test', name: 'parts/replica/tokens' }],
   },

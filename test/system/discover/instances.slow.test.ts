@@ -309,7 +309,10 @@ test('the first format of vivarium-instance.json is read, and a newer or damaged
   }
   const text = '{"version":1,"id":3611469312,"block":3611469312}\n'
   t.is(idOf(await start('a', text)), 3_611_469_312)
-  t.is(readFileSync(pathOf(service.root, 'a', 'vivarium-instance.json'), 'utf8'), text.replace(':1,', ':2,'))
+  t.is(
+    readFileSync(pathOf(service.root, 'a', 'vivarium-instance.json'), 'utf8'),
+    text.replace(':1,', ':2,'),
+  )
   t.is(await codeOf(start('b', '{"version":3}')), 'NEWER_FORMAT')
   t.is(await codeOf(start('c', '{"version":1,"id":7')), 'DAMAGED')
 })

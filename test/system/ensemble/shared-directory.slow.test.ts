@@ -3,22 +3,12 @@
  * length, also after a move. A copy is another directory.
  */
 import { spawnSync } from 'node:child_process'
-import { createHash } from 'node:crypto'
-import {
-  cpSync,
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  renameSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs'
+import { cpSync, existsSync, mkdirSync, readdirSync, renameSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import ava from 'ava'
 import type { ExecutionContext } from 'ava'
 import { joinWith } from '../../../lib/app/join/join.js'
 import type { Session } from '../../../lib/app/session/session.js'
-import { SlotLock } from '../../../lib/shell/storage/slot-lock.js'
 import { HIDE_PROC, afterMounts, testWithMounts } from '../../mounts.js'
 import { Remote, agreed } from '../remote.js'
 import type { RemoteOptions } from '../remote.js'

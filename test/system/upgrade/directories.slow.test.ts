@@ -9,11 +9,18 @@ import { stop, test, warned, write } from './replicas.js'
 const KINDS: Record<string, (dir: string, port: number) => JoinOptions> = {
   'a shared directory': (dir) => ({ dir }),
   "a listed member's directory": (dir, port) => {
-    return { dir, id: 1, peers: { 1: `tcp://127.0.0.1:${port}` } }
+    const listen = `tcp://127.0.0.1:${port}`
+    return { dir, id: 1, listen, peers: { 1: listen }, secret: 's'.repeat(32) }
   },
   "an instance's directory": (dir, port) => {
     const address = `127.0.0.1:${port}`
-    return { dir, discover: [address], listen: `tcp://${address}`, founders: 1, secret: 's'.repeat(32) }
+    return {
+      dir,
+      discover: [address],
+      listen: `tcp://${address}`,
+      founders: 1,
+      secret: 's'.repeat(32),
+    }
   },
 }
 

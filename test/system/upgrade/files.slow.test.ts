@@ -41,7 +41,8 @@ test('an upgrade keeps the data, locks the last release out, and a backup leads 
 
 test("the last release refuses a listed member's directory, and a recovered one", async (t) => {
   const [dir, shared] = [temporaryDirectory(t), temporaryDirectory(t)]
-  const listed = { dir, id: 1, peers: { 1: `tcp://127.0.0.1:${await freePorts(1)}` } }
+  const listen = `tcp://127.0.0.1:${await freePorts(1)}`
+  const listed = { dir, id: 1, listen, peers: { 1: listen } }
   await stop(await serve(t, NEW, listed))
   const old = [await serve(t, OLD, { dir: shared }), await serve(t, OLD, { dir: shared })]
   await stop(...old)
@@ -56,13 +57,19 @@ test("the last release refuses a listed member's directory, and a recovered one"
 test('the last release imports no znode of a new export, and its exports are read', async (t) => {
   const [oldDir, newDir] = [temporaryDirectory(t), temporaryDirectory(t)]
   const file = join(temporaryDirectory(t), 'export.jsonl')
-  const [old, upgraded] = [await serve(t, OLD, { dir: oldDir }), await serve(t, NEW, { dir: newDir })]
+  const [old, upgraded] = [
+    await serve(t, OLD, { dir: oldDir }),
+    await serve(t, NEW, { dir: newDir }),
+  ]
   await write(old)
-  writeFileSync(file, (await command(t, OLD, 'export', '--dir', oldDir)).stdout)
-  t.like(await command(t, NEW, 'import', '--dir', newDir, file), { code: 0 })
+  writeFileSync(file, (await command(t, OLD, 'export', '/', '--dir', oldDir)).stdout)
+  t.like(await command(t, NEW, 'import', '/', '--dir', newDir, file), { code: 0 })
   t.is(await write(upgraded), 2)
-  writeFileSync(file, (await command(t, NEW, 'export', '--dir', newDir)).stdout)
-  t.regex((await command(t, OLD, 'import', '--dir', oldDir, file)).stderr, /:1: .*"exportFormat"/)
+  writeFileSync(file, (await command(t, NEW, 'export', '/', '--dir', newDir)).stdout)
+  t.regex(
+    (await command(t, OLD, 'import', '/', '--dir', oldDir, file)).stderr,
+    /:1: .*"exportFormat"/,
+  )
   t.is(await write(old), 2)
-  t.like(await command(t, OLD, 'export', '--dir', newDir), { stdout: '' })
+  t.like(await command(t, OLD, 'export', '/', '--dir', newDir), { stdout: '' })
 })

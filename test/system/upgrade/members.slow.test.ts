@@ -26,7 +26,7 @@ for (const [name, protectionOf] of Object.entries(PROTECTIONS)) {
     const peers = { 1: addressOf(1), 2: addressOf(2), 3: addressOf(3) }
     const common = { ...protectionOf(t), peers }
     const optionsOf = (id: number) => {
-      return { ...common, dir: temporaryDirectory(t), id, listen: addressOf(id) }
+      return { ...common, dir: temporaryDirectory(t), id, listen: addressOf(id), observer: id > 3 }
     }
     const [one, two, three, observer] = [optionsOf(1), optionsOf(2), optionsOf(3), optionsOf(4)]
     const old = await Promise.all([one, two, three].map((each) => serve(t, OLD, each)))

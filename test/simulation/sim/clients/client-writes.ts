@@ -128,8 +128,7 @@ export class Writes {
   }
 
   /**
-   * Returns the time of the call, and a promise of the answer. Some syncs are txns, like those of
-   * earlier releases.
+   * Returns the time of the call, and a promise of the answer. Some syncs are txns.
    */
   sync(open: Open): { readonly at: number; readonly done: Promise<unknown> } {
     const { random, experiment, host, number: view } = this.#application

@@ -25,7 +25,7 @@ export const adopt: Inject = (context) => {
   const count = random.range(1, majorityOf(world.options.size))
   const [afterMs, lastsMs] = [random.integer(300), random.integer(3000)]
   const isKilled = random.chance(0.5)
-  // Processes of earlier releases always load the disk.
+  // An adopter whose log does not fit the slot's loads the disk.
   const isWarm = random.fork('warm start').chance(0.9)
   const orphans = context
     .shuffled(world.voters)
