@@ -65,7 +65,7 @@ export class Service {
       import { serve } from '${entryOf(release, 'gateway')}'
       const session = await join({ dir: ${JSON.stringify(dir)}, resume: true })
       await session.createPath('/kept', 'a')
-      await serve(session, { port: ${port}, host: '127.0.0.1' })
+      await serve(session.replica, { port: ${port}, host: '127.0.0.1' })
       console.log('serves')`)
     await server.said('serves', HANG_MS)
     return { server, port, address: `127.0.0.1:${port}` }
