@@ -12,12 +12,11 @@ import { serveControl } from '../../../lib/cli/workers/control-server.js'
 import { listWorkers } from '../../../lib/cli/workers/list.js'
 import { Child, eventually, temporaryDirectory } from '../../support.js'
 import { onUnix } from '../../systems.js'
+import { CONNECTED } from '../cluster/connected.js'
 import { COMMAND } from './support.js'
 
 const timeout = '45s'
-/** A program that counts as ready, as if it had connected as a client. */
-const READY = `setInterval(() => {}, 1000)
-  require('node:diagnostics_channel').channel('vivarium:client').publish({ session: { state: 'connected' } })`
+const READY = `setInterval(() => {}, 1000); ${CONNECTED}`
 const HEALTHY = {
   worker: 1,
   pid: 10,

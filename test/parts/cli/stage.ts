@@ -18,7 +18,7 @@ import { decodeRequest } from '../../../lib/shell/jute/requests.js'
 import type { ClientRequest } from '../../../lib/shell/jute/requests.js'
 import { JuteWriter } from '../../../lib/shell/jute/writer.js'
 import type { Scope } from '../../support.js'
-import { welcome } from '../gateway/scripted-server.js'
+import { answerToHello, welcome } from '../gateway/scripted-server.js'
 import { encodeReply } from '../jute/encode.js'
 
 type Run = (output: Output) => Promise<number>
@@ -198,6 +198,8 @@ export class Servers {
 
   #reply(frame: Uint8Array, listener: ChannelListener): void {
     const { xid, request } = decodeRequest(frame)
+    const hello = answerToHello({ xid, request })
+    if (hello !== undefined) return listener.onData(hello)
     const { kind, path } = request as Asked
     if (kind !== 'ping') this.requests.push(request as Asked)
     const answer = this.answer(request as Asked)

@@ -5,6 +5,8 @@ import type { ChannelListener } from '../../../lib/client/link/network.js'
 import { ServerBuffer } from '../../../lib/client/link/server-buffer.js'
 import { ServerRotation } from '../../../lib/client/link/server-rotation.js'
 import { encodeConnectResponse } from '../../../lib/shell/jute/connect.js'
+import { decodeRequest } from '../../../lib/shell/jute/requests.js'
+import { answerToHello } from '../gateway/scripted-server.js'
 
 /** Options whose names are never resolved. `fire` runs the newest timer, and returns its delay. */
 function unresolved(count: number) {
@@ -65,6 +67,8 @@ function networkOf(pathBytesMax: number, lengths: number[]): object {
         isGreeted = true
         return listener.onData(encodeConnectResponse(session))
       }
+      const hello = answerToHello(decodeRequest(frame.subarray(4)))
+      if (hello !== undefined) return listener.onData(hello)
       const isExists = frame.readInt32BE(8) === 3
       if (isExists) lengths.push(frame.readInt32BE(12))
       if (isExists && lengths.at(-1)! > pathBytesMax) return listener.onClose(undefined)
@@ -76,7 +80,13 @@ function networkOf(pathBytesMax: number, lengths: number[]): object {
       listener.onData(reply)
     }
     queueMicrotask(() => listener.onOpen())
-    const write = (bytes: Uint8Array) => queueMicrotask(() => answer(Buffer.from(bytes)))
+    const write = (bytes: Uint8Array): void => {
+      for (let rest = Buffer.from(bytes); rest.length > 0;) {
+        const frame = rest.subarray(0, 4 + rest.readInt32BE())
+        rest = rest.subarray(frame.length)
+        queueMicrotask(() => answer(frame))
+      }
+    }
     return { write, destroy: () => {} }
   }
   return { dial, resolve: (host: string, done: (found: string[]) => void) => done([host]) }

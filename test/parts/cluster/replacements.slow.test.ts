@@ -11,14 +11,13 @@ import type { ExecutionContext } from 'ava'
 import { startWorkers } from '../../../lib/cluster/index.js'
 import type { WorkersOptions } from '../../../lib/cluster/index.js'
 import { eventually, freePorts, pause, temporaryDirectory, warningsLike } from '../../support.js'
+import { CONNECTED } from './connected.js'
 import { isRunning } from './support.js'
 
 /** A limit only for tests that hang. */
 const HANG_MS = 240_000
 const HANGS = "process.on('SIGTERM', () => process.exit()); setInterval(() => {}, 1000);"
-const READY = `${HANGS} require('node:diagnostics_channel').channel('vivarium:client').publish({
-  session: { state: 'connected' },
-});`
+const READY = `${HANGS} ${CONNECTED}`
 const listens = (port: number): string =>
   `require('node:net').createServer().listen(${port}, '127.0.0.1')`
 

@@ -1,4 +1,6 @@
 /** Commands refuse, or are refused by, the processes on the other side of the upgrade by restart. */
+import { existsSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { entryOf, hasUpgradeStep, otherThan, Service, test } from './service.js'
 
 /** One command for each way to connect. */
@@ -47,3 +49,35 @@ test('a new gateway refuses old commands for recipes, and takes those for znodes
   for (const args of OF_ZNODES)
     t.like(await service.command('old', ...args, '--connect', address), { code: 0 })
 })
+
+/** One command for each way to use a directory. */
+const OF_DIRECTORIES = [
+  ...OF_ZNODES,
+  ...OF_RECIPES,
+  ['import', '/', 'export.jsonl'],
+  ['status'],
+  ['member', 'list'],
+  ['backup', 'backup.db'],
+  ['lock', '/lock', '--nonblock', '--start-replica', '--', 'true'],
+]
+
+for (const release of ['old', 'new'] as const)
+  test(`the ${otherThan(release)} commands are refused in the directory of ${release} processes`, async (t) => {
+    const service = new Service(t)
+    const { address } = await service.serve(release)
+    const before = await service.contents(release, '--connect', address)
+    writeFileSync(join(service.root, 'export.jsonl'), before.join('\n').replace('/kept', '/other'))
+    for (const [name = '', ...args] of OF_DIRECTORIES) {
+      const { code, stderr } = await service.command(
+        otherThan(release),
+        name,
+        '--dir',
+        'data',
+        ...args,
+      )
+      t.not(code, 0, name)
+      if (release === 'old') t.true(code === 1 && hasUpgradeStep(stderr), `${name}: ${stderr}`)
+    }
+    t.false(existsSync(join(service.root, 'backup.db')))
+    t.deepEqual(await service.contents(release, '--connect', address), before)
+  })
