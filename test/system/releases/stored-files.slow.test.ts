@@ -12,6 +12,7 @@ import type { JoinOptions, Session } from '../../../lib/index.js'
 import { Queue, Store } from '../../../lib/recipes/index.js'
 import { jsonOf, vivarium } from '../../parts/cli/support.js'
 import { eventually, rootPath, temporaryDirectory, warningsLike } from '../../support.js'
+import { isSince } from './service-forms.js'
 
 const STORED = rootPath('test/system/releases/stored')
 const secret = 'the secret of the stored files'
@@ -105,7 +106,7 @@ async function checkContents(t: ExecutionContext, zk: Session, version: string):
   )
 }
 
-for (const version of readdirSync(STORED)) {
+for (const version of readdirSync(STORED).filter((each) => isSince(each, '0.5.0'))) {
   test.serial(`${version}: a data directory opens, and still owns its archive`, async (t) => {
     const [dir, archive] = [copyOf(t, `${version}/directory`), copyOf(t, `${version}/archive`)]
     const before = namesIn(archive, /\.(kept\.backup|claim)$/)

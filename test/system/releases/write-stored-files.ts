@@ -33,7 +33,8 @@ const secret = 'the secret of the stored files'
 
 const { version } = JSON.parse(readFileSync(rootPath('package.json'), 'utf8'))
 const output = rootPath(`test/system/releases/stored/${version}`)
-if (existsSync(output)) throw new Error(`${output} exists, and a release's files must not change`)
+if (existsSync(pathOf(output, 'directory')))
+  throw new Error(`${output} is written, and a release's files must not change`)
 const work = mkdtempSync(pathOf(realpathSync(tmpdir()), 'vivarium-stored-'))
 const archive = pathOf(work, 'archive')
 
