@@ -7,9 +7,7 @@ if (process.env.NODE_EXTRA_CA_CERTS)
 delete process.env.NODE_EXTRA_CA_CERTS
 
 const rankOf = (file) =>
-  /(recipes|open|replica|cli).together|golden|contracts.(cost|size)|releases.(archives|recipes)/.test(
-    file,
-  )
+  /(recipes|open|replica|cli).together|golden|contracts.(cost|size)|releases.stored/.test(file)
     ? 0
     : 1
 

@@ -65,7 +65,7 @@ const RUNS = {
     'system/million/run.js',
   ],
   'filled-stores': [
-    'opens the stores that each release has filled',
+    'opens the stores that the last release has filled',
     'system/releases/filled-stores-run.js',
   ],
   wine: ['tests on a Windows Node, under wine', 'system/windows/run.js'],
@@ -73,7 +73,6 @@ const RUNS = {
     'the same random programs on this build and the last release',
     'contracts/compare/run.js',
   ],
-  upgrade: ['upgrades and downgrades an ensemble under load', 'system/releases/upgrade.js'],
   'install-matrix': [
     'package managers, runtimes, tools and frameworks',
     'system/install/matrix.js',

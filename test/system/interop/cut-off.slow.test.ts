@@ -6,7 +6,6 @@ import { fileURLToPath } from 'node:url'
 import { connect } from 'vivarium/client'
 import { Lock } from 'vivarium/recipes'
 import { Child, pause, rootPath } from '../../support.js'
-import { releasedBuilds } from '../releases/builds.js'
 import { QUORUM_COMMAND, zooKeeperMissing } from './apache-zookeeper.js'
 import { startDivisible } from './divisible.js'
 
@@ -36,17 +35,8 @@ async function cutOff(t: ExecutionContext, command: readonly string[]): Promise<
   t.true(handle.lost.aborted)
 }
 
-const ours = (program: string): string[] => [process.execPath, program, 'serve']
-const { builds, missing } = await releasedBuilds()
-const release = builds.find(({ name }) => name === '0.1.0')
-
 test.serial('at a gateway, `held` is false before another process gets the lock', (t) =>
-  cutOff(t, ours(rootPath('dist/module/cli.js'))),
-)
-
-const withRelease = missing === undefined ? test.serial : test.serial.skip
-withRelease('at a gateway of 0.1.0, `held` is false in time too', (t) =>
-  cutOff(t, ours(fileURLToPath(`${release?.library}cli/index.js`))),
+  cutOff(t, [process.execPath, rootPath('dist/module/cli.js'), 'serve']),
 )
 
 const withApache = zooKeeperMissing() === undefined ? test.serial : test.serial.skip

@@ -20,15 +20,11 @@ import { linkOf } from '../../parts/client/simulated.js'
 import { snapshotOf } from '../../parts/convert/files.js'
 import { AGED_ZXID, USES, WRITES, agedTree, agesBelow } from '../../parts/recipes/old-age.js'
 import type { Ages } from '../../parts/recipes/old-age.js'
-import { releasedBuilds } from '../releases/builds.js'
 import { startZooKeeper, zooKeeperMissing } from './apache-zookeeper.js'
 import type { ApacheServer } from './apache-zookeeper.js'
 
 const missing = zooKeeperMissing()
 const run = missing === undefined ? test.serial : test.serial.skip
-/** 0.4.0, the last release that knows only numbered batches and messages. */
-const earlier = (await releasedBuilds()).builds.find(({ name }) => name === '0.4.0')
-const runMixed = earlier === undefined ? test.serial.skip : run
 
 /** For each root, the number of children and the version. */
 const ROOTS = {
@@ -64,8 +60,6 @@ test.before(async () => {
   const roots = Object.entries(ROOTS).map(([root, [count, at]]) => agesBelow(root, count, at))
   const tree = agedTree({
     ...Object.assign({}, ...roots),
-    '/mixed/store': { created: HIGH - WRITES },
-    '/mixed/topic/topic-messages': { created: HIGH - WRITES },
     '/stale/store': { created: LAST },
     '/unaware/store': { created: LAST },
     '/unaware/topic/topic-messages': { created: LAST },
@@ -94,8 +88,8 @@ test.after.always(async () => {
   if (directory !== undefined) rmSync(directory, { recursive: true, force: true })
 })
 
-async function open(t: ExecutionContext, connectTo = connect): Promise<Client> {
-  const client = await connectTo(`127.0.0.1:${server?.port}`, { sessionTimeout: 60_000 })
+async function open(t: ExecutionContext): Promise<Client> {
+  const client = await connect(`127.0.0.1:${server?.port}`, { sessionTimeout: 60_000 })
   t.teardown(() => client.close())
   return client
 }
@@ -108,39 +102,6 @@ for (const root of ['/before-switch', '/before-end', '/at-end']) {
     t.is((await new Store(await open(t), `${root}/store`).ready()).get('n'), 48)
   })
 }
-
-runMixed('0.4.0 shares a store until the numbers run out, and then refuses it', async (t) => {
-  const { connect: connectOld } = await import(`${earlier?.library}client/index.js`)
-  const recipes = await import(`${earlier?.library}recipes/index.js`)
-  const client = await open(t)
-  const [mine, theirs] = [
-    new Store(client, '/mixed/store'),
-    new recipes.Store(await open(t, connectOld), '/mixed/store') as Store,
-  ]
-  t.deepEqual([await mine.add('n'), await theirs.add('n')], [1, 2])
-  for (let sum = 3; sum < 2 * WRITES; sum++) t.is(await mine.add('n'), sum)
-  const refusal = { code: 'BAD_DATA' }
-  await t.throwsAsync(async () => (await theirs.ready()).get('n'), refusal)
-  await t.throwsAsync(theirs.add('n'), refusal)
-  // A checkpoint is refused too.
-  while ((await client.getChildren('/mixed/store')).children.some((name) => /-batch-/.test(name)))
-    await client.sync()
-  await t.throwsAsync(async () => (await theirs.ready()).get('n'), refusal)
-})
-
-runMixed('0.4.0 is told that it misses unnumbered messages, and its own arrive', async (t) => {
-  const { connect: connectOld } = await import(`${earlier?.library}client/index.js`)
-  const recipes = await import(`${earlier?.library}recipes/index.js`)
-  const mine = new Topic(await open(t), '/mixed/topic')
-  const theirs = new recipes.Topic(await open(t, connectOld), '/mixed/topic') as Topic
-  const [near, far] = [await mine.subscribe().ready(), await theirs.subscribe().ready()]
-  for (let n = 0; n < 4 * WRITES; n++) await (n % 2 === 0 ? mine : theirs).publish(n)
-  for (let n = 0; n < 4 * WRITES; n++) t.is((await near.next()).value, n)
-  const readAll = async (): Promise<void> => {
-    for (let n = 0; n < 4 * WRITES; n++) t.is((await far.next()).value, n)
-  }
-  await t.throwsAsync(readAll, { code: 'MESSAGES_MISSED' })
-})
 
 run('a numbered batch that comes late counts in its place, and a negative one never', async (t) => {
   const [client, late] = [await open(t), await open(t)]

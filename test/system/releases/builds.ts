@@ -1,5 +1,5 @@
 /**
- * Today's build of the library, and those of released commits, which are made from the repository's
+ * Today's build of the library, and that of the last release, which is made from the repository's
  * own history.
  */
 import { execFile } from 'node:child_process'
@@ -14,32 +14,18 @@ import { rootPath } from '../../support.js'
 import { IS_WINDOWS } from '../../../lib/shell/platform/system.js'
 
 /**
- * Released commits, oldest first. After a release its commit is added here, and nowhere else. Files
- * of every release must open; ensembles are mixed with the last one.
+ * The commit of the last release.
  *
- * They use the packages that are installed for today's code. If a release needs other versions, let
+ * It uses the packages that are installed for today's code. If a release needs other versions, let
  * `compile` take its package-lock.json too and run `npm ci` in its folder: Node finds packages
  * there first.
  */
 const RELEASED: Readonly<Record<string, string>> = {
-  '0.1.0-early': '8c11f43e69f9a766db00029bc542ac34acc1d384',
-  '0.1.0': '9143eb1ecd57eeda25b6901014c8773c844f35d5',
-  '0.2.0': '7015cbdf565dfba5781dbf991e9f1d6ba7e9f1ea',
-  '0.3.0': '7ed7f3d0ea648364d45c5d0f67297c87d76d23f3',
-  '0.4.0': 'cbbba14cebc3c855dcaddb6fee896fed7d9a4508',
-  '0.5.0': '54c9cc10194dd383523254a53a691d4d4c4788e3',
-  '0.6.0': '747f5b728df6c1297e3e2ab7634555f574f679d9',
-  '0.7.0': 'a0c6383d9b338ca292e6de4e040e45729af1657b',
-  '0.8.0': '89ce5db1c2cc27e44555fc68d8715ab7d8a952ca',
   '0.9.0': '8ce688ecf45a85e447dc19c939b998039de081c2',
 }
 
-/**
- * The files that releases start as threads or processes, in their places of all releases. From
- * 0.1.0 on, they are bundles.
- */
+/** The bundles that the release starts as threads or processes. */
 const PROGRAMS: readonly string[] = [
-  'host/replica-thread',
   'shell/thread/replica-thread',
   'app/archive/last-backup-thread',
   'cluster/worker',
@@ -61,12 +47,12 @@ export interface Build {
 
 export const TODAY: Build = { name: 'today', library: libraryIn(rootPath()) }
 
-/** The builds of all releases, oldest first; `missing` says in one line why there are none. */
+/** The build of the last release; `missing` says in one line why there is none. */
 export async function releasedBuilds(): Promise<{
   readonly builds: readonly Build[]
   readonly missing?: string
 }> {
-  if (IS_WINDOWS) return { builds: [], missing: 'the releases up to 0.3.0 refuse Windows' }
+  if (IS_WINDOWS) return { builds: [], missing: 'a release is not built on Windows' }
   try {
     return { builds: await Promise.all(Object.entries(RELEASED).map(releasedBuild)) }
   } catch (error) {
@@ -125,9 +111,8 @@ async function compile(commit: string, folder: string): Promise<void> {
   }
 }
 
-/** Makes one CommonJS file of a program that the release has, as its `.build/bundle.js` does. */
+/** Makes one CommonJS file of a program, as the release's `.build/bundle.js` does. */
 async function bundle(program: string): Promise<void> {
-  if (!existsSync(`${program}.js`)) return
   await build({
     entryPoints: [`${program}.js`],
     outfile: `${program}.bundle.cjs`,

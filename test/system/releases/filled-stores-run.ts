@@ -1,10 +1,8 @@
 /**
- * Opens the stores that each release has filled until a refusal or a full heap. The exit code is 1
+ * Opens the stores that the last release has filled until a refusal or a full heap. The exit code is 1
  * if the release reads a store, and today's code cannot read all of it or write to it.
  *
- *   npm run long -- filled-stores [--heap-mib 64,256] [--last]
- *
- * `--last` takes only the last release.
+ *   npm run long -- filled-stores [--heap-mib 64,256]
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -24,15 +22,14 @@ const SHAPES = {
 }
 
 const { values } = parseArgs({
-  options: { 'heap-mib': { type: 'string', default: '64,256' }, last: { type: 'boolean' } },
+  options: { 'heap-mib': { type: 'string', default: '64,256' } },
 })
 const { builds, missing } = await releasedBuilds()
 if (missing !== undefined) throw new Error(missing)
 
 let [stores, readable] = [0, 0]
 for (const heapMib of values['heap-mib'].split(',').map(Number)) {
-  // The two builds of 0.1.0 have no `Store`.
-  for (const release of builds.slice(values.last ? -1 : 2)) {
+  for (const release of builds) {
     for (const [name, shape] of Object.entries(SHAPES)) {
       const dir = mkdtempSync(join(tmpdir(), 'vivarium-filled-'))
       const outcome = await fillAndOpen(release, dir, heapMib, shape)

@@ -34,21 +34,26 @@ export interface Outcome {
 
 const PROGRAM = fileURLToPath(new URL('filled-store-program.js', import.meta.url))
 
+/** Runs one step in a process with that heap. */
+export async function runStep(task: Task, heapMib: number): Promise<Outcome> {
+  const args = [`--max-old-space-size=${heapMib}`, PROGRAM, JSON.stringify(task)]
+  const output = await new Promise<string>((resolve) => {
+    execFile(process.execPath, args, { cwd: task.dir, timeout: 600_000 }, (_, text) =>
+      resolve(text),
+    )
+  })
+  const lines = output.split('\n').filter((line) => line.startsWith('{'))
+  return Object.assign({}, ...lines.map((line) => JSON.parse(line) as Outcome)) as Outcome
+}
+
 export async function fillAndOpen(
   release: Build,
   dir: string,
   heapMib: number,
   shape: Shape,
 ): Promise<Outcome> {
-  async function run({ library }: Build, step: Task['step']): Promise<Outcome> {
-    const task: Task = { library, dir, step, shape }
-    const args = [`--max-old-space-size=${heapMib}`, PROGRAM, JSON.stringify(task)]
-    const output = await new Promise<string>((resolve) => {
-      execFile(process.execPath, args, { cwd: dir, timeout: 600_000 }, (_, text) => resolve(text))
-    })
-    const lines = output.split('\n').filter((line) => line.startsWith('{'))
-    return Object.assign({}, ...lines.map((line) => JSON.parse(line) as Outcome)) as Outcome
-  }
+  const run = ({ library }: Build, step: Task['step']): Promise<Outcome> =>
+    runStep({ library, dir, step, shape }, heapMib)
   await run(release, 'fill')
   const { keys: stored } = await run(release, 'read')
   return { stored, ...(await run(TODAY, 'write')) }

@@ -6,7 +6,6 @@ import ava from 'ava'
 import type { ExecutionContext } from 'ava'
 import { TODAY, releasedBuilds } from './builds.js'
 import type { Build } from './builds.js'
-import { HANG_MS } from './member.js'
 
 const { builds, missing } = await releasedBuilds()
 if (missing !== undefined) ava.skip(`skipped, ${missing}`, (t) => t.fail())
@@ -15,24 +14,11 @@ function release(version: string): Build {
   return missing === undefined ? builds.find(({ name }) => name === version)! : TODAY
 }
 
-export const RELEASED: readonly Build[] = builds
-/** The first release. It cannot change the voters, and knows no restore. */
-export const V0_1_0_EARLY: Build = release('0.1.0-early')
-/** The later build of 0.1.0. Its gateway tells no lease, and it knows no listed observers. */
-export const V0_1_0: Build = release('0.1.0')
-/** Its queue knows no ids and no keys. */
-export const V0_2_0: Build = release('0.2.0')
-/** It has no `acceptSecret`, its schedules record no runs, and it knows no multi with parts. */
+// Only test/contracts/compare.slow.test.ts names these releases, which have no build.
 export const V0_3_0: Build = release('0.3.0')
-/** It has no timed pause, no large messages and no kept backups, and keeps no epoch. */
 export const V0_4_0: Build = release('0.4.0')
-/** Its queue has no results, no progress and no stored schedules. */
 export const V0_5_0: Build = release('0.5.0')
-/** Its stored schedules have no option `overlap`. */
 export const V0_6_0: Build = release('0.6.0')
-/** It has no direct link, and its locks have no tokens or wills. */
-export const V0_7_0: Build = release('0.7.0')
-export const BEFORE_0_3_0: readonly Build[] = builds.slice(0, 3)
 
 /** The last release; where there is none no test uses it. */
 export const LAST: Build = builds.at(-1) ?? TODAY
@@ -41,7 +27,7 @@ export const LAST: Build = builds.at(-1) ?? TODAY
 export function test(title: string, run: (t: ExecutionContext) => Promise<void>): void {
   if (missing !== undefined) return
   ava.serial(title, async (t) => {
-    t.timeout(5 * HANG_MS)
+    t.timeout(600_000)
     await run(t)
   })
 }

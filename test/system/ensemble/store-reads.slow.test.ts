@@ -5,22 +5,20 @@
 import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
+import test from 'ava'
 import type { ExecutionContext } from 'ava'
+import type { OpenOptions } from 'vivarium'
 import type { Consistency } from '../../parts/recipes/store-model/model.js'
 import { eventually, programPath, temporaryDirectory } from '../../support.js'
-import { TODAY } from './builds.js'
-import type { Build } from './builds.js'
-import type { Request, Task } from './store-reads-program.js'
-import { LAST, test } from './test.js'
+import type { Request } from './store-reads-program.js'
 
 const KILLS = Number(process.env['STORE_READS_KILLS'] ?? 2)
 const WRITES_BETWEEN_KILLS = 60
 const KEYS = ['a', 'b']
+const CONSISTENCIES: readonly Consistency[] = ['default', 'linearizable', 'local']
 
 /** A process that runs store-reads-program.ts. */
 class StoreProcess {
-  readonly build: Build
-  readonly consistencies: readonly Consistency[]
   readonly opened: Promise<unknown>
   /** For each key, the greatest result that this process has given. */
   readonly greatest = new Map<string, number>()
@@ -29,12 +27,9 @@ class StoreProcess {
   readonly #waiting = new Map<number, (result: unknown) => void>()
   #calls = 0
 
-  constructor(t: ExecutionContext, build: Build, options: Task['options']) {
-    this.build = build
-    this.consistencies = build === TODAY ? ['default', 'linearizable', 'local'] : ['default']
-    const task = JSON.stringify({ library: build.library, options } satisfies Task)
-    const program = programPath('system/releases/store-reads-program.js')
-    this.#child = fork(program, [task], { execArgv: ['--no-warnings'] })
+  constructor(t: ExecutionContext, options: OpenOptions) {
+    const program = programPath('system/ensemble/store-reads-program.js')
+    this.#child = fork(program, [JSON.stringify(options)], { execArgv: ['--no-warnings'] })
     this.opened = once(this.#child, 'message')
     this.#child.on('message', ([id, result]: [number, unknown]) => {
       this.#waiting.get(id)?.(result)
@@ -75,12 +70,12 @@ class Counters {
     const loop = async (key: string): Promise<void> => {
       for (let count = 0; count < WRITES_BETWEEN_KILLS; count += 1) {
         const writer = processes[Math.floor(Math.random() * processes.length)]!
-        await this.#check(writer, 'add', key, writer.consistencies[count % 3] ?? 'default')
+        await this.#check(writer, 'add', key, CONSISTENCIES[count % 3]!)
         onWrite?.(count)
         await Promise.all(
           processes.flatMap((reader) =>
             // The weakest read goes first, so that it cannot profit from the sync of another.
-            reader.consistencies.toReversed().map((each) => this.#check(reader, 'get', key, each)),
+            CONSISTENCIES.toReversed().map((each) => this.#check(reader, 'get', key, each)),
           ),
         )
       }
@@ -99,10 +94,7 @@ class Counters {
     const result = await caller.call({ kind, key, consistency })
     if (typeof result !== 'number') return
     if (kind === 'get') this.reads += 1
-    if (result < least)
-      this.stale.push(
-        `a ${consistency} ${kind} of ${caller.build.name} gave ${result}, below ${least}`,
-      )
+    if (result < least) this.stale.push(`a ${consistency} ${kind} gave ${result}, below ${least}`)
     for (const greatest of [caller.greatest, this.#greatest])
       greatest.set(key, Math.max(greatest.get(key) ?? 0, result))
   }
@@ -117,28 +109,17 @@ async function indexOfLeader(processes: readonly StoreProcess[]): Promise<number
   return index
 }
 
-const ALL_NEW = [TODAY, TODAY, TODAY]
-const ONE_OLD = [LAST, TODAY, TODAY]
-const TWO_OLD = [TODAY, LAST, LAST]
-
-for (const [voters, mixes] of Object.entries({
-  'one voter': [ONE_OLD, ALL_NEW, TWO_OLD],
-  'three voters': [ALL_NEW, ONE_OLD, TWO_OLD],
-})) {
-  for (const builds of mixes) {
-    const names = builds.map(({ name }) => name).join(', ')
-    test(`no read of a store is stale across kills of the leader, with ${voters} and the builds ${names}`, async (t) => {
+for (const voters of ['one voter', 'three voters']) {
+  test.serial(
+    `no read of a store is stale across kills of the leader, with ${voters}`,
+    async (t) => {
       t.timeout(KILLS * 60_000)
       const dir = temporaryDirectory(t)
       const peers = Object.fromEntries([1, 2, 3].map((id) => [id, `unix:${dir}/${id}.sock`]))
       const start = async (index: number): Promise<StoreProcess> => {
         const id = index + 1
         const listed = { dir: `${dir}/${id}`, id, listen: peers[id], peers }
-        const started = new StoreProcess(
-          t,
-          builds[index]!,
-          voters === 'one voter' ? { dir } : listed,
-        )
+        const started = new StoreProcess(t, voters === 'one voter' ? { dir } : listed)
         await started.opened
         return started
       }
@@ -147,8 +128,7 @@ for (const [voters, mixes] of Object.entries({
       if (voters === 'one voter') await first
       const processes = await Promise.all([first, start(1), start(2)])
       const counters = new Counters()
-      const killed: string[] = []
-      while (killed.length < KILLS) {
+      for (let kill = 1; kill <= KILLS; kill += 1) {
         const index = await indexOfLeader(processes)
         const leader = processes[index]!
         await counters.use(processes, (count) => {
@@ -156,9 +136,9 @@ for (const [voters, mixes] of Object.entries({
         })
         t.deepEqual(counters.stale, [])
         t.false(processes.some(({ hasFailed }) => hasFailed))
-        if (killed.push(leader.build.name) < KILLS) processes[index] = await start(index)
+        if (kill < KILLS) processes[index] = await start(index)
       }
-      t.log(`${counters.reads} reads; killed leaders: ${killed.join(', ')}`)
-    })
-  }
+      t.log(`${counters.reads} reads`)
+    },
+  )
 }

@@ -1,4 +1,4 @@
-/** Checks how the tests of releases detect lost and repeated writes. */
+/** Checks how the tests of a secret's change detect lost and repeated writes. */
 import test from 'ava'
 import { compare } from './ledger.js'
 

@@ -3,7 +3,6 @@ import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { eventually, programPath } from '../../support.js'
 import type { Scope } from '../../support.js'
-import type { Build } from './builds.js'
 import type { Command, Report, Settings } from './program.js'
 
 /** This limit only detects hangs. The machine may be busy with other tests. */
@@ -13,7 +12,6 @@ export const HANG_MS = 120_000
 export type Ending = 'leave' | 'kill'
 
 export class Member {
-  readonly build: Build
   readonly #process: ChildProcess
   /** Exit code or signal. */
   #end: string | undefined
@@ -21,10 +19,8 @@ export class Member {
   #report: Report | undefined
 
   /** @param temporary The temporary directory of the process. */
-  constructor(scope: Scope, build: Build, settings: Omit<Settings, 'library'>, temporary: string) {
-    this.build = build
-    const given: Settings = { ...settings, library: build.library }
-    const child = fork(programPath('system/releases/program.js'), [JSON.stringify(given)], {
+  constructor(scope: Scope, settings: Settings, temporary: string) {
+    const child = fork(programPath('system/secret-change/program.js'), [JSON.stringify(settings)], {
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
       serialization: 'advanced',
       execArgv: [],
@@ -43,14 +39,7 @@ export class Member {
    */
   get report(): Report | undefined {
     if (this.#end === undefined) return this.#report
-    throw new Error(`a process on build ${this.build.name} ended (${this.#end}): ${this.#output}`)
-  }
-
-  /** For the message of a failing test. */
-  describe(): string {
-    const { role, established, voter, lastZxid, digest, ephemerals } = this.#report?.status ?? {}
-    const state = JSON.stringify({ role, established, voter, lastZxid, digest, ephemerals })
-    return `build ${this.build.name}, ${this.#end ?? 'running'}: ${state} ${this.#output}`
+    throw new Error(`a process ended (${this.#end}): ${this.#output}`)
   }
 
   send(command: Command): void {

@@ -1,19 +1,13 @@
-/** Opens a store with one build, and makes the calls that store-reads.slow.test.ts sends. */
-import type * as Library from '../../../lib/index.js'
+/** Opens a store, and makes the calls that store-reads.slow.test.ts sends. */
+import { open } from 'vivarium'
+import type { OpenOptions } from 'vivarium'
 import type { Consistency } from '../../parts/recipes/store-model/model.js'
-import { entryPointOf } from './entry-point.js'
-
-export interface Task {
-  readonly library: string
-  readonly options: Library.OpenOptions & { readonly dir: string }
-}
 
 export type Request =
   | { readonly kind: 'leads' }
   | { readonly kind: 'add' | 'get'; readonly key: string; readonly consistency: Consistency }
 
-const { library, options } = JSON.parse(process.argv[2]!) as Task
-const { open } = (await import(entryPointOf(library))) as typeof Library
+const options = JSON.parse(process.argv[2]!) as OpenOptions & { readonly dir: string }
 const shared = await open({ ...options, timeout: Infinity, sessionTimeout: 60_000 })
 const plain = shared.store<number>('counters')
 
