@@ -79,7 +79,7 @@ test('an exported subtree can be imported elsewhere, edited, and imported again'
   )
   t.regex(
     bad.stderr,
-    /standard input:5: \/other\/x, the parent of \/other\/x\/y, neither exists nor is in the file/,
+    /standard input:6: \/other\/x, the parent of \/other\/x\/y, neither exists nor is in the file/,
   )
   t.is(zk.existsSync('/other'), null)
   t.true(zk.replica.status().lastZxid - lastZxid <= 2)

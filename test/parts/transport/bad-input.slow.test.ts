@@ -79,7 +79,7 @@ async function expectUndisturbed(
 ): Promise<void> {
   const pair = await peer.pair()
   await work()
-  pair.own.write(Buffer.from('still here'))
+  pair.own.send(Buffer.from('still here'))
   await host.until(() => host.frames.includes('still here'))
   t.is(host.of('up').length, 1)
   t.is(host.of('down').length, 0)
@@ -258,13 +258,13 @@ scene(
 scene('an oversize or empty frame on a link ends the link, which comes back', async (given) => {
   const { host, peer, t } = given
   const bad: readonly [Buffer, Refusal][] = [
-    [lengthOf((1 << 20) + 1), 'FRAME_TOO_LARGE'],
-    [lengthOf(0), 'FRAME_EMPTY'],
+    [Buffer.alloc((1 << 20) + 1), 'FRAME_TOO_LARGE'],
+    [Buffer.alloc(0), 'FRAME_EMPTY'],
   ]
   for (const [index, [bytes, refusal]] of bad.entries()) {
     const { own, theirs } = await peer.pair()
     await host.linkTo(2)
-    own.socket.write(Buffer.concat([framed(Buffer.from(`fine ${index}`)), bytes]))
+    own.socket.write(Buffer.concat([own.partsOf(Buffer.from(`fine ${index}`)), own.partsOf(bytes)]))
     await Promise.all([own.ended, theirs.ended])
     await host.until(() => host.of('down').length === index + 1)
     t.is(host.refusals.at(-1), refusal)
@@ -277,7 +277,7 @@ scene('a peer that dies inside a frame is a broken link, not a refusal', async (
   const { host, peer, t } = given
   const { own } = await peer.pair()
   await host.linkTo(2)
-  own.socket.end(framed(Buffer.alloc(1000)).subarray(0, 500))
+  own.socket.end(own.partsOf(Buffer.alloc(1000)).subarray(0, 500))
   await host.until(() => host.of('down').length === 1)
   t.regex(host.of('down')[0]!.reason, /inside a frame/)
   t.is(host.refusals.length, 0)

@@ -1,6 +1,6 @@
 /**
  * A peer that the test controls socket by socket and message by message, so that it can break the
- * protocol. By default it uses the oldest version of the protocol, in which frames are sent whole.
+ * protocol.
  */
 import { randomBytes } from 'node:crypto'
 import { connect, createServer, type Server, type Socket } from 'node:net'
@@ -13,11 +13,14 @@ import {
   type Handshake,
   type Hello,
 } from '../../../lib/shell/transport/handshake.js'
+import { PartReader, sealPart, splitIntoParts } from '../../../lib/shell/transport/parts.js'
 import { FrameReader } from '../../../lib/shell/wire/frame.js'
 import { prove } from '../../../lib/shell/tls/proofs.js'
 import { memberOf } from './support.js'
 
 const ANY_VERSION = { protocol: Infinity, oldestProtocol: 0 }
+const FRAME_BYTES_MAX = 1 << 25
+const WELCOME = Buffer.from(encodeWelcome())
 
 /** One socket, with its received frames and its end. */
 export class Wire {
@@ -25,15 +28,25 @@ export class Wire {
   readonly frames: Uint8Array[] = []
   readonly ended: Promise<void>
   isEnded = false
+  #sentParts = 0
   #wake: () => void = () => undefined
 
   constructor(socket: Socket) {
     this.socket = socket
-    const reader = new FrameReader(1 << 25, (frame) => {
-      this.frames.push(Uint8Array.from(frame))
+    const frame = (bytes: Uint8Array): void => {
+      this.frames.push(Uint8Array.from(bytes))
       this.#wake()
+    }
+    let reader: FrameReader | PartReader = new FrameReader(FRAME_BYTES_MAX, (bytes) => {
+      frame(bytes)
+      if (!WELCOME.equals(bytes)) return
+      reader.stop()
+      const ignored = { received: () => undefined, receipt: () => true, asked: () => undefined }
+      reader = new PartReader(FRAME_BYTES_MAX, { frame, ...ignored })
     })
-    socket.on('data', (chunk: Buffer) => reader.feed(chunk))
+    socket.on('data', (chunk: Buffer) => {
+      for (let at = 0; at < chunk.length;) at += reader.feed(chunk.subarray(at))
+    })
     socket.on('error', () => undefined)
     this.ended = new Promise((resolve) => {
       socket.once('close', () => {
@@ -48,8 +61,22 @@ export class Wire {
     return new Wire(connect(path))
   }
 
+  /** Sends messages of a handshake. */
   write(...frames: Uint8Array[]): void {
     this.socket.write(Buffer.concat(frames.map(framed)))
+  }
+
+  /** Sends a frame on a link. */
+  send(frame: Uint8Array): void {
+    this.socket.write(this.partsOf(frame))
+  }
+
+  /** Returns the bytes of the next frame on a link. */
+  partsOf(frame: Uint8Array): Buffer {
+    const parts = splitIntoParts(frame)
+    for (const [index, part] of parts.entries())
+      sealPart(part, 1, index < parts.length - 1, this.#sentParts++)
+    return Buffer.concat(parts.flatMap(({ header, content }) => [header, content]))
   }
 
   /** Resolves with the first message of that kind. */
@@ -109,7 +136,7 @@ export class FakePeer {
     member?: Member
     secret?: Uint8Array
   }): FakePeer {
-    const { path, targetPath, member = oldMemberOf(2), secret = new Uint8Array(0) } = options
+    const { path, targetPath, member = memberOf(2), secret = new Uint8Array(0) } = options
     return new FakePeer(path, targetPath, member, secret)
   }
 

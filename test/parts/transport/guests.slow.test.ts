@@ -123,7 +123,8 @@ scene(
     const theirs = await rival.accept()
     const answer = rival.answerTo(await theirs.message('hello'), hello)
     t.deepEqual(host.links, [former], 'who only says so changes nothing')
-    own.write(answer, encodeWelcome(), Buffer.from('the newest'))
+    own.write(answer, encodeWelcome())
+    own.send(Buffer.from('the newest'))
     await Promise.all([old.own.ended, old.theirs.ended])
     await host.until(() => host.frames.includes('the newest'))
     t.deepEqual(

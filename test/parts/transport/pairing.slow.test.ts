@@ -51,7 +51,7 @@ scene('a link is not up before the peer has welcomed it', async ({ t, host, peer
   own.write(peer.answerTo(await theirs.message('hello'), hello))
   await theirs.message('welcome')
   t.is(host.of('up').length, 0)
-  own.write(encodeWelcome(), Buffer.from('first'))
+  own.socket.write(Buffer.concat([framed(encodeWelcome()), own.partsOf(Buffer.from('first'))]))
   await host.until(() => host.of('frame').length === 1)
   t.deepEqual(
     host.events.map((event) => event.kind),
@@ -147,7 +147,7 @@ scene('a newer pair replaces a link whose old sockets are still open', async (gi
   )
   const link = await host.linkTo(2)
   t.true(link.number > old.number)
-  second.own.write(Buffer.from('by the new pair'))
+  second.own.send(Buffer.from('by the new pair'))
   await host.until(() => host.frames.includes('by the new pair'))
   t.regex(host.of('down')[0]!.reason, /newer link/)
 })

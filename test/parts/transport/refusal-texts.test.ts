@@ -1,5 +1,6 @@
 /** Which addresses and handshakes the transport refuses, and the reason that it gives. */
 import test from 'ava'
+import { PROTOCOL_VERSION } from '../../../lib/core/protocol/member.js'
 import { parseAddress } from '../../../lib/shell/transport/address.js'
 import * as handshake from '../../../lib/shell/transport/handshake.js'
 import { memberOf } from './support.js'
@@ -39,7 +40,7 @@ test('each field of a HELLO takes its limit, and is named when it is beyond it',
     ['clusterId', x(128), x(129), 'a string of at most 128 characters'],
     ['databaseId', '', 1, 'a string of at most 128 characters'],
     ['service', x(300), x(301), 'a string of at most 300 characters'],
-    ['protocol', 4, 2, `${least} 3`],
+    ['protocol', PROTOCOL_VERSION, 0.5, `${least} ${PROTOCOL_VERSION}`],
     ['replicaId', 1, 0, `${least} 1`],
     ['incarnation', 0, -1, `${least} 0`],
     ['incarnationKey', 0, 0.5, `${least} 0`],
