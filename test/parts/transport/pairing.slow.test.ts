@@ -79,7 +79,10 @@ scene('a handshake may arrive byte by byte, followed by the first frame', async 
   const hello = peer.hello()
   const theirs = await peer.accept()
   const answer = peer.answerTo(await theirs.message('hello'), hello)
-  const bytes = Buffer.concat([hello, answer, encodeWelcome(), Buffer.from('x')].map(framed))
+  const bytes = Buffer.concat([
+    ...[hello, answer, encodeWelcome()].map(framed),
+    own.partsOf(Buffer.from('x')),
+  ])
   for (let at = 0; at < bytes.length; at++) {
     own.socket.write(bytes.subarray(at, at + 1))
     await new Promise(setImmediate)
@@ -105,7 +108,7 @@ scene(
     const { own } = await peer.pair()
     await host.linkTo(2)
     const since = performance.now()
-    const frame = framed(Buffer.alloc(2000, 'x'))
+    const frame = own.partsOf(Buffer.alloc(2000, 'x'))
     let sent = 0
     while (host.of('heard').length < 2) {
       own.socket.write(frame.subarray(sent, ++sent))

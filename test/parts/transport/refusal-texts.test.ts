@@ -8,7 +8,7 @@ import { memberOf } from './support.js'
 const NONCE = new Uint8Array(16).fill(1)
 
 function helloWith(changes: object): Uint8Array {
-  const member = memberOf(2, changes)
+  const member = memberOf(2, { oldestProtocol: PROTOCOL_VERSION, ...changes })
   return handshake.encodeHello({ member, nonce: NONCE, answers: undefined }, new Uint8Array(0))
 }
 
@@ -40,7 +40,7 @@ test('each field of a HELLO takes its limit, and is named when it is beyond it',
     ['clusterId', x(128), x(129), 'a string of at most 128 characters'],
     ['databaseId', '', 1, 'a string of at most 128 characters'],
     ['service', x(300), x(301), 'a string of at most 300 characters'],
-    ['protocol', PROTOCOL_VERSION, 0.5, `${least} ${PROTOCOL_VERSION}`],
+    ['protocol', PROTOCOL_VERSION, PROTOCOL_VERSION - 1, `${least} ${PROTOCOL_VERSION}`],
     ['replicaId', 1, 0, `${least} 1`],
     ['incarnation', 0, -1, `${least} 0`],
     ['incarnationKey', 0, 0.5, `${least} 0`],

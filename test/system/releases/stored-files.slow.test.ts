@@ -109,11 +109,18 @@ async function checkContents(t: ExecutionContext, zk: Session, version: string):
 for (const version of readdirSync(STORED).filter((each) => isSince(each, '0.5.0'))) {
   test.serial(`${version}: a data directory opens, and still owns its archive`, async (t) => {
     const [dir, archive] = [copyOf(t, `${version}/directory`), copyOf(t, `${version}/archive`)]
-    const before = namesIn(archive, /\.(kept\.backup|claim)$/)
+    const kept = namesIn(archive, /\.kept\./)
+    const generationOf = (): number =>
+      parseInt(
+        namesIn(archive, /\.claim$/)
+          .toSorted()
+          .at(-1)!,
+      )
+    const generation = generationOf()
     const zk = await start(t, { dir, archive, secret })
     await checkContents(t, zk, version)
     await zk.close()
-    t.deepEqual(namesIn(archive, /\.(kept\.backup|claim)$/), before)
+    t.deepEqual([namesIn(archive, /\.kept\./), generationOf()], [kept, generation + 1])
     t.notDeepEqual(
       namesIn(archive, /\.ended-/),
       namesIn(pathOf(STORED, version, 'archive'), /\.ended-/),
