@@ -148,14 +148,15 @@ test('an inspection stops at a foreign header, and goes on after a damaged one',
   const older = 'it was not changed: open it with the version that wrote it'
   const id = 'is not a database of vivarium: expected application id 76697672, found 69767201'
   for (const [at, hex, format, expected] of [
-    [63, '03', 3, foreign('has a newer format: expected at most 2, found 3')],
-    [63, '01', 1, foreign(`has an older format: expected 2, found 1; ${older}`)],
+    [63, '04', 4, foreign('has a newer format: expected at most 3, found 4')],
+    [63, '02', 2, []],
+    [63, '01', 1, foreign(`has an older format: expected at least 2, found 1; ${older}`)],
     [68, '69767201', undefined, foreign(id)],
     [0, '00'.repeat(72), undefined, foreign('is damaged: expected a database, found other bytes')],
     [63, '00', 0, [damaged]],
-    [18, '0102', 2, [damaged]],
-    [18, '0101', 2, []],
-    [0, '00', 2, [damaged, 'database: SQLite reports: file is not a database']],
+    [18, '0102', 3, [damaged]],
+    [18, '0101', 3, []],
+    [0, '00', 3, [damaged, 'database: SQLite reports: file is not a database']],
   ] as const) {
     const found = after((bytes) => bytes.fill(hex, at, at + hex.length / 2, 'hex'))
     t.deepEqual([found.format, problemsOf(found)], [format, [...expected]])
