@@ -51,7 +51,7 @@ export class Launcher {
     this.#formerData.pin()
   }
 
-  /** @throws ZooKeeperError `INCOMPATIBLE_RELEASE` if a new process could not work with this one. */
+  /** @throws ZooKeeperError `INCOMPATIBLE_RELEASE` if a new process would be refused. */
   checkProgram(): void {
     preloadFor(mainPathOf(this.program))
   }

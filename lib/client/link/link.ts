@@ -137,7 +137,7 @@ export class Link {
    * all watches.
    */
   #watchedZxid: Long = 0
-  /** `open`: the server has confirmed the session, but not yet the hello, credentials and watches. */
+  /** `open`: the server has confirmed the session, but not the hello, credentials and watches. */
   #phase: 'seeking' | 'open' | 'connected' | 'ended' = 'seeking'
   #connectedMono: number = 0
   #lastError: ClientError | undefined

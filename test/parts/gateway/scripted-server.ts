@@ -31,8 +31,8 @@ export function answerToHello({ xid, request }: RequestFrame): Uint8Array | unde
 }
 
 /**
- * @param onRequest Called for each frame after the first one, except for a hello. The first one is answered with
- *   `greeting`.
+ * @param onRequest Called for each frame after the first one, except for a hello. The first one is
+ *   answered with `greeting`.
  */
 export async function scriptedServer(
   t: ExecutionContext,

@@ -231,15 +231,15 @@ test.serial('a session or server that comes late joins the current phase', async
   t.is(await register(), 'announced,drained,closed')
 })
 
-for (const keepsPorts of [undefined, true])
+for (const keepsPorts of [false, true])
   test.serial(`an early start with keepsPorts ${keepsPorts} exits after its signal`, async (t) => {
     const fake = new FakeProcess(t)
     let isOpen = true
     const session = sessionWith()
     const start = gracefulShutdown(session, { server: () => (isOpen = false) })
-    installedShutdown()?.startEarly?.(keepsPorts ? after(9000) : NEVER, keepsPorts)
-    t.is(await fake.msOf(installedShutdown()!.requestsEnded!), 0)
-    t.deepEqual([isOpen, session.jobs.drained !== undefined], [keepsPorts === true, true])
+    installedShutdown()?.startEarly(keepsPorts ? after(9000) : NEVER, keepsPorts)
+    t.is(await fake.msOf(installedShutdown()!.requestsEnded), 0)
+    t.deepEqual([isOpen, session.jobs.drained !== undefined], [keepsPorts, true])
     setTimeout(start, 10_000)
     t.is(await fake.msUntil(() => fake.exits.length), keepsPorts ? 9000 : 10_000)
     t.false(isOpen)

@@ -1,4 +1,4 @@
-/** Commands refuse, or are refused by, the processes on the other side of the upgrade by restart. */
+/** Commands and running processes refuse each other across the upgrade by restart. */
 import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { entryOf, hasUpgradeStep, otherThan, Service, test } from './service.js'

@@ -71,7 +71,7 @@ export class Service {
     return { server, port, address: `127.0.0.1:${port}` }
   }
 
-  /** Returns all znodes with their data and versions, as the command of that release exports them. */
+  /** Returns all znodes with their data, as the command of that release exports them. */
   async contents(release: Release, ...target: string[]): Promise<string[]> {
     const { code, stdout, stderr } = await this.command(release, 'export', '/', ...target)
     this.#t.is(code, 0, stderr)
