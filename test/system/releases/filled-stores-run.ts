@@ -1,6 +1,6 @@
 /**
- * Opens the stores that the last release has filled until a refusal or a full heap. The exit code is 1
- * if the release reads a store, and today's code cannot read all of it or write to it.
+ * Opens the stores that the last release has filled until a refusal or a full heap. The exit code
+ * is 1 if the release reads a store, and today's code cannot read all of it or write to it.
  *
  *   npm run long -- filled-stores [--heap-mib 64,256]
  */

@@ -138,7 +138,7 @@ async function inspect(queue: Recipes.Queue, isImported: boolean): Promise<Readi
   const fields = [...JOB_FIELDS, ...times('createdAt', 'failedAt')]
   const list = async (state: 'waiting' | 'delayed' | 'dead' | 'completed'): Promise<Reading[]> => {
     const items = []
-    for await (const item of queue.list(state))
+    for await (const item of queue.list(state as Recipes.QueueState))
       items.push({
         value: textOf(item.data),
         ...fieldsOf(item, isTimed ? fields : [...fields, 'dueAt']),
@@ -160,7 +160,7 @@ function sortedBy(field: string, items: Reading[]): Reading[] {
   return items.toSorted((a, b) => textIn(a).localeCompare(textIn(b), 'en'))
 }
 
-/** Runs `count` jobs, and then a new one of the last priority, which shows that no other is left. */
+/** Runs `count` jobs, and then a new one of the last priority, to show that no other is left. */
 async function run({ version }: Release, queue: Recipes.Queue, count: number): Promise<unknown> {
   const runs: Reading[] = []
   const isPoison = queue.path === '/app/poison'

@@ -68,7 +68,7 @@ function compare(t: ExecutionContext, actual: object, expected: Expected[string]
   t.deepEqual(narrowed(JSON.parse(JSON.stringify(actual)), reading), reading)
 }
 
-/** An import moves due times by its own duration. They are years ahead, so their day is compared. */
+/** An import moves due times by its own duration, so only their day is compared. */
 function withDueDays<T>(value: T): T {
   return JSON.parse(JSON.stringify(value), (name, each) =>
     name === 'dueAt' && each !== null ? each.slice(0, 10) : each,
