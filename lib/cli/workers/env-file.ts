@@ -10,6 +10,22 @@ import { reasonOf } from '../../core/base/kind.js'
 import { usageFailure } from '../failure.js'
 import { readText } from '../serve/config-files.js'
 
+const BLANKS = String.raw`[^\S\n]*`
+/** Outside of quotes, a `#` must follow a blank. */
+const COMMENT = String.raw`(?<!\S)#[^\n]*`
+/** The forms of a value, each with the rest of its last line. */
+const VALUES = [
+  // Without quotes.
+  String.raw`(?:[^\s#'"\x60][^#\n]*)?(?:${COMMENT})?`,
+  // In quotes, perhaps with line breaks and escaped quotes.
+  ...['"', "'", '`'].map((q) => `${q}[^${q}]*(?:(?<=\\\\)${q}[^${q}]*)*${q}${BLANKS}(?:#[^\\n]*)?`),
+  // As in "{"a":"b"}", but not as in "a" B="b".
+  String.raw`"[^"#\n]*"[^\s;#][^#\n]*"${BLANKS}(?:${COMMENT})?`,
+]
+const VARIABLE = String.raw`(?:export[^\S\n]+)?[\w.-]+${BLANKS}=${BLANKS}(?:${VALUES.join('|')})`
+/** Matches variables, comments and empty lines, from the start and without gaps. */
+const ENTRIES = new RegExp(String.raw`${BLANKS}(?:${VARIABLE}|${COMMENT})?\n`, 'gy')
+
 export class EnvFile {
   readonly #path: string | undefined
 
@@ -54,26 +70,36 @@ export class EnvFile {
     if (this.#path === undefined) return []
     const text = readText(this.#path)
     const { parse } = createRequire(import.meta.url)('dotenv') as typeof Dotenv
+    // The messages show no text of the file, because that may be a secret.
+    const line = firstInvalidLine(text)
+    if (line !== undefined)
+      throw usageFailure(
+        `line ${line} of ${this.#path} is neither NAME=value nor a comment. Put a value that has # or quotes in one pair of 'single quotes', with only a comment after it`,
+      )
     // Without `fast`, a file with 40,000 empty lines can take more than a minute.
     const variables = Object.entries(parse(text, { fast: true }))
     for (const [name, value] of variables) {
-      const fault = faultOf(text, name, value)
-      if (fault !== undefined) throw usageFailure(`${name} in ${this.#path} ${fault}`)
+      // As in "C:\repo".
+      if (/\r(?!\n)/.test(value))
+        throw usageFailure(
+          `${name} in ${this.#path} has \\r in double quotes, which is a carriage return. Put a path in 'single quotes'`,
+        )
+      // As in "C:\dir\", if the next quote is that of a line such as COLOR="#fff".
+      if (/\\["'`][^\S\n]*\n/.test(value))
+        throw usageFailure(
+          `${name} in ${this.#path} has a backslash before a quote at the end of a line, and so includes the next line. Write a path without quotes`,
+        )
     }
     return variables
   }
 }
 
-/** Says why dotenv's value is probably not what was meant. It never shows the value. */
-function faultOf(text: string, name: string, value: string): string | undefined {
-  // As in "C:\repo".
-  if (/\r(?!\n)/.test(value))
-    return "has \\r in double quotes, which is a carriage return. Put a path in 'single quotes'"
-  // As in "text"; and in "text
-  if (/^["'`]/.test(value) && text.includes(`${name}=${value}`))
-    return 'has no closing quote, or text after it. Put the whole value in one pair of quotes'
-  // As in pass#word and in "{"color":"#fff"}".
-  if (value !== '' && [value, `"${value}"`].some((cut) => text.includes(`${name}=${cut}#`)))
-    return "is cut at a #. Put the value in 'single quotes', or a space before a comment"
-  return undefined
+/**
+ * Returns the number of the first line that begins no entry. dotenv reports no errors: it skips
+ * `NAME value`, cuts `pass#word`, and keeps the quotes of `"text";`.
+ */
+function firstInvalidLine(text: string): number | undefined {
+  const lines = `${text.replaceAll(/\r\n?/g, '\n')}\n`
+  const rest = lines.replaceAll(ENTRIES, '')
+  return rest === '' ? undefined : lines.slice(0, -rest.length).split('\n').length
 }

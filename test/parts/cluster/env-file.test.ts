@@ -20,30 +20,56 @@ test('an env file gives the same variables however it was saved, or names the ca
   }
 })
 
-test('a value keeps its text, or is refused with its name and without being shown', (t) => {
+test('a value keeps its text, whatever other lines and comments contain', (t) => {
   const dir = temporaryDirectory(t)
-  const read = (value: string): string | undefined => {
-    writeFileSync(`${dir}/.env`, `A_1=${value}\nB_1=1\n`)
-    return new EnvFile(dir, '.env').read()['A_1']
-  }
   for (const [saved, value] of [
     ["'C:\\repo\\new'", 'C:\\repo\\new'],
     ['C:\\repo', 'C:\\repo'],
+    ['"C:\\dir\\"\nB_1="b"', 'C:\\dir\\'],
     ['"a\\nb # c" # why', 'a\nb # c'],
+    ['"#fff"# why', '#fff'],
+    ['"b"# why', 'b'],
+    ['"say \\"hi\\" # now"', 'say \\"hi\\" # now'],
+    ['"{"a":"b"}" # why', '{"a":"b"}'],
+    ['"key\nQQ==\n\n#end"', 'key\nQQ==\n\n#end'],
     [`'"Shop" <a@example.com>'`, '"Shop" <a@example.com>'],
     ["it's # why", "it's"],
-  ] as const)
-    t.is(read(saved), value)
-  for (const [saved, message] of [
-    ['"C:\\repo\\secret"', /carriage return/],
-    ['"secret";', /text after it/],
-    ['"secret', /no closing quote/],
-    ['secret#word', /cut at a #/],
-    ['"{"secret":"#fff"}"', /cut at a #/],
+    [' # none', ''],
+    ['b\n# A_1=b#c', 'b'],
+    [`'"b"'\n# A_1="b"`, '"b"'],
   ] as const) {
-    const error = t.throws(() => read(saved), { code: 'USAGE', message })
-    t.regex(error.message, /^A_1 in (?!.*secret)/)
+    writeFileSync(`${dir}/.env`, `A_1=${saved}\nC_1=1`)
+    t.like(new EnvFile(dir, '.env').read(), { A_1: value, C_1: '1' }, saved)
   }
+})
+
+test('a line that would be skipped or misread is refused by its number, and is not shown', (t) => {
+  const dir = temporaryDirectory(t)
+  const read = (line: string): unknown => {
+    writeFileSync(`${dir}/.env`, `B_1="1\r\n2"\r\n\r\n${line}\r\nC_1="1"\r\n`)
+    return new EnvFile(dir, '.env').read()
+  }
+  for (const line of [
+    'A_1 secret',
+    'set A_1=secret',
+    'A_1="secret";',
+    'A_1 = "secret";',
+    'A_1="secret" D_1="b"',
+    'A_1="secret',
+    'A_1=secret#word',
+    'A_1 = secret#word',
+    'A_1=#secret',
+    'A_1="{"secret":"#fff"}"',
+  ])
+    t.throws(() => read(line), { code: 'USAGE', message: /^line 4 of \S+ is (?!.*secret)/ }, line)
+  t.throws(() => read('A_1="C:\\repo\\secret"'), {
+    code: 'USAGE',
+    message: /^A_1 in (?!.*secret).*carriage return/,
+  })
+  t.throws(() => read('A_1="C:\\secret\\"\nD_1="#fff"'), {
+    code: 'USAGE',
+    message: /^A_1 in (?!.*secret).*includes the next line/,
+  })
 })
 
 test.serial('the environment overrides the file, with a warning that shows no value', (t) => {
