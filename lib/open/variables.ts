@@ -175,7 +175,7 @@ function variableOf(option: string): string {
 }
 
 function parseSwitch(text: string): boolean {
-  if (text === 'true' || text === 'false') return text === 'true'
+  if (/^(true|false)$/i.test(text)) return text.toLowerCase() === 'true'
   throw new Error(`expected true or false, not ${describe(text)}`)
 }
 

@@ -43,8 +43,8 @@ test('each variable gives its option, unless the program has set that', (t) => {
   ]
   for (const name of ['listen', 'advertise', 'name', 'zone'])
     rows.push([{ [name.toUpperCase()]: 'a' }, name, 'a', 'b', instance])
-  for (const [at, AUTO_RESTORE] of ['true', 'false'].entries())
-    rows.push([{ AUTO_RESTORE }, 'autoRestore', at === 0, at !== 0])
+  for (const [at, AUTO_RESTORE] of ['true', 'TRUE', 'false', 'False'].entries())
+    rows.push([{ AUTO_RESTORE }, 'autoRestore', at < 2, at >= 2])
   for (const [values, option, value, given, others] of rows) {
     t.like(deployment(values, others), { options: { [option]: value } })
     t.like(deployment(values, { ...others, [option]: given }), { options: { [option]: given } })
