@@ -2,8 +2,8 @@
  * Unpacks the stream format of the library snappy-java, which ZooKeeper can use for snapshots: a
  * header, then blocks in Snappy's raw format, each after its length.
  *
- * A snapshot may be damaged, and the package snappyjs cannot be given such a one: it never returns
- * for the block `05 fc fa ff ff ff`, and fills a block that is too short with zeros.
+ * The package snappyjs can hang on a snapshot with one flipped bit: it may then take a byte `fc`
+ * for the tag of a literal, and read a negative length. The block `05 fc fa ff ff ff` is an example.
  */
 import { JuteReader } from '../../shell/jute/reader.js'
 import { badValue } from './damage.js'

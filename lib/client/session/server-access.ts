@@ -119,7 +119,6 @@ export class ServerAccess implements TreeAccess {
     })
   }
 
-  /** ZooKeeper's protocol has no such request. */
   isAnswerLost(error: unknown): boolean {
     return codeOf(error) === 'OUTCOME_UNKNOWN'
   }
