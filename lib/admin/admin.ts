@@ -9,6 +9,7 @@
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { badArguments, checkBoolean, checkOptions, describe } from '../app/api/arguments.js'
+import { checkSameVersion } from '../app/session/coordinator.js'
 import { serviceOf } from '../app/session/service.js'
 import type { SharedSource } from '../app/session/service.js'
 import type { ReplicaHandle } from '../app/session/session.js'
@@ -155,6 +156,7 @@ export function admin(from: WithReplica, options?: AdminOptions): AdminHandler
 export function admin(from: SharedSource | WithReplica, options: AdminOptions = {}): AdminHandler {
   checkOptions(options, { path: true, token: true, write: true })
   const service = serviceOf(from)
+  checkSameVersion(service?.session ?? from)
   const { path = '', token = service?.token, write = false } = options
   for (const [name, value] of Object.entries({ path, token })) {
     if (value === undefined || typeof value === 'string') continue

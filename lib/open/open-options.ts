@@ -15,7 +15,7 @@ import type { OptionSet } from '../core/base/option-set.js'
 import { warnOnce } from '../app/api/warning.js'
 import { JOIN_OPTIONS, checkElectionTimeout } from '../app/join/join-options.js'
 import type { AttachOptions, JoinOptions } from '../app/join/join-options.js'
-import { isCoordinator } from '../app/session/coordinator.js'
+import { checkSameVersion, isCoordinator } from '../app/session/coordinator.js'
 import type { Coordinator } from '../app/session/coordinator.js'
 import type { ErrorContext } from '../app/session/service.js'
 import type { ConnectOptions } from '../client/index.js'
@@ -211,6 +211,7 @@ export function deploymentOf(options: OpenOptions, variables: Variables): Deploy
 }
 
 function withSession(session: Coordinator, options: OpenOptions): Deployment {
+  checkSameVersion(session)
   if (!isCoordinator(session))
     throw badArguments(`option 'session' must be a session, not ${describe(session)}`)
   for (const [name, value] of Object.entries(options)) {

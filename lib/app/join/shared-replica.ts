@@ -3,19 +3,20 @@
  * a *share*, and the replica closes when the last share is released. Frameworks need this, because
  * they load a module once per route, and again after each edit.
  *
- * All copies of this package in a thread use one global registry of replicas. So other versions
- * call the public members of `SharedReplica` and `Share`, and these must keep their meaning.
+ * The copies of this package in a thread share one registry of replicas for each protocol version.
+ * A copy of another version finds the directory claimed.
  */
 import { statSync } from 'node:fs'
 import { isDeepStrictEqual } from 'node:util'
 import { claimDirectory } from '../../shell/directory/claim.js'
+import { PROTOCOL_VERSION } from '../../core/protocol/member.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { Deferred } from '../api/deferred.js'
 import { ignore } from '../api/ignored-errors.js'
 import type { OpenReplica } from './replica-handle.js'
 import type { Session } from '../session/session.js'
 
-const KEY = Symbol.for('vivarium.replicas')
+const KEY = Symbol.for(`vivarium.replicas.${PROTOCOL_VERSION}`)
 
 /**
  * The options that define a replica, by their public names. All calls of `join` must agree on them.

@@ -9,9 +9,11 @@
  */
 import { isMarked } from '../../core/base/kind.js'
 import type { Acl, Identity } from '../../core/protocol/acl.js'
+import { PROTOCOL_VERSION } from '../../core/protocol/member.js'
 import type { OperationResult, OutcomeResult } from '../../core/protocol/request.js'
 import type { AnySessionId, Stat } from '../../core/protocol/stat.js'
 import type { WatchEvent } from '../../core/protocol/watch-event.js'
+import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { checkOptions, checkRequestOptions, checkSignal } from '../api/arguments.js'
 import type { RequestOptions, WatchListener } from '../api/arguments.js'
 import type { Decoded, Encoding } from '../api/data.js'
@@ -58,12 +60,25 @@ export type Data = string | Uint8Array
 
 /**
  * `Symbol.for` returns the same symbol in each copy of the package. So recipes of one copy accept
- * sessions of another.
+ * sessions of another, but only of the same protocol version: others store data in other formats.
  */
-const MARK = Symbol.for('vivarium.Coordinator')
+const MARK = Symbol.for(`vivarium.Coordinator.${PROTOCOL_VERSION}`)
 
 export function isCoordinator(value: unknown): value is Coordinator {
   return isMarked(value, MARK)
+}
+
+/** @throws ZooKeeperError INSTALLATION if the value is a session of another protocol version. */
+export function checkSameVersion(value: unknown): void {
+  if (isCoordinator(value)) return
+  for (let at = value; typeof at === 'object' && at !== null; at = Object.getPrototypeOf(at)) {
+    const marks = Object.getOwnPropertySymbols(at)
+    if (marks.some(({ description }) => description?.startsWith('vivarium.Coordinator')))
+      throw new ZooKeeperError(
+        'INSTALLATION',
+        'the session comes from another version of Vivarium: use the same version in the whole process. `npm ls vivarium` shows the installed versions',
+      )
+  }
 }
 
 /**

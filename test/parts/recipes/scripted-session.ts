@@ -5,6 +5,7 @@ import type { Op } from '../../../lib/app/api/op.js'
 import type { Coordinator } from '../../../lib/app/session/coordinator.js'
 import { Context } from '../../../lib/app/session/state/context.js'
 import { codeOf } from '../../../lib/core/base/kind.js'
+import { PROTOCOL_VERSION } from '../../../lib/core/protocol/member.js'
 import { nameOf, parentOf } from '../../../lib/core/protocol/path.js'
 import type { Stat } from '../../../lib/recipes/common/persistent-watch.js'
 import { VirtualClock } from '../session/virtual-clock.js'
@@ -100,7 +101,7 @@ export class ScriptedSession extends EventEmitter {
   constructor(...replies: unknown[]) {
     super()
     this.#replies = replies
-    Reflect.set(this, Symbol.for('vivarium.Coordinator'), true)
+    Reflect.set(this, Symbol.for(`vivarium.Coordinator.${PROTOCOL_VERSION}`), true)
   }
 
   reply(...replies: unknown[]): void {

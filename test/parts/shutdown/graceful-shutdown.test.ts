@@ -2,6 +2,7 @@
 import { emitterAs, errorWith, FakeProcess, NEVER, replace } from '../../fake-process.js'
 import type { Worker } from 'node:cluster'
 import test from 'ava'
+import { PROTOCOL_VERSION } from '../../../lib/core/protocol/member.js'
 import { DRAINED } from '../../../lib/app/api/refusal.js'
 import type { Coordinator } from '../../../lib/app/session/coordinator.js'
 import { replicasToSave } from '../../../lib/app/session/last-saves.js'
@@ -19,7 +20,7 @@ import { accept, fakeServer } from './fake-servers.js'
 const after = (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms))
 
 function sessionWith(members: object = {}): Coordinator {
-  const mark = Symbol.for('vivarium.Coordinator')
+  const mark = Symbol.for(`vivarium.Coordinator.${PROTOCOL_VERSION}`)
   return emitterAs({ [mark]: true, jobs: new Jobs(), drain: async () => true, ...members })
 }
 
