@@ -156,7 +156,7 @@ test('an ensemble file with a newer format or damage is refused by name', async 
   const dir = await filled(t)
   const path = join(dir, 'ensemble.json')
   const text = readFileSync(path, 'utf8')
-  writeFileSync(path, text.replace('"version":1', '"version":2'))
+  writeFileSync(path, text.replace('"version":4', '"version":5'))
   t.regex(await refusalOf(t, { dir }), /^NEWER_FORMAT: .*ensemble\.json/)
   truncateSync(path, 10)
   t.regex(await refusalOf(t, { dir }), /^DAMAGED: .*ensemble\.json/)
