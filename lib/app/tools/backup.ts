@@ -50,7 +50,7 @@ export function directoryOf(replica: ReplicaHandle): ReplicaDirectory | undefine
  *   of an ensemble yet, or a file cannot be read or written.
  * @throws ZooKeeperError `DAMAGED` if the database is damaged.
  * @throws ZooKeeperError `SLOT_TAKEN` if no replica answers, but a process has a database open.
- * @throws ZooKeeperError `INCOMPATIBLE_RELEASE` if a process of an older release uses the directory.
+ * @throws ZooKeeperError `INCOMPATIBLE_RELEASE` if an older release runs in the directory.
  * @throws ZooKeeperError `CONNECTION_LOSS` if the replica stops answering, or does not catch up
  *   with the others.
  * @throws `signal.reason` if the signal is aborted.
@@ -98,7 +98,7 @@ export async function backup(
  * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid.
  * @throws ZooKeeperError `NOT_EMPTY` if the directory contains an ensemble.
  * @throws ZooKeeperError `SLOT_TAKEN` if a running process uses the directory.
- * @throws ZooKeeperError `INCOMPATIBLE_RELEASE` if a process of an older release uses the directory.
+ * @throws ZooKeeperError `INCOMPATIBLE_RELEASE` if an older release runs in the directory.
  * @throws ZooKeeperError `DAMAGED` if the file is not an intact backup.
  * @throws ZooKeeperError `NEWER_FORMAT` or `OLDER_FORMAT` if this release cannot read the format of
  *   the backup.
