@@ -3,7 +3,7 @@
  * header, then blocks in Snappy's raw format, each after its length.
  *
  * The package snappyjs can hang on a snapshot with one flipped bit: it may then take a byte `fc`
- * for the tag of a literal, and read a negative length. The block `05 fc fa ff ff ff` is an example.
+ * for the tag of a literal, and read a negative length. An example is `05 fc fa ff ff ff`.
  */
 import { JuteReader } from '../../shell/jute/reader.js'
 import { badValue } from './damage.js'

@@ -290,7 +290,7 @@ function load(tls: CheckedSide): Loaded {
   const [cert, key, ca, crl] = PARTS.map((name) => blocksOf(name, read(name, tls[name])))
   // This check is needed because Node.js silently ignores a PEM block in `ca` that is not a
   // certificate.
-  for (const block of ca ?? []) checkCertificate(block)
+  for (const block of ca ?? []) checkCertificate(block, tls.ca)
   const context: Loaded = {
     cert: cert?.join('\n'),
     key: key?.join('\n'),
@@ -306,7 +306,8 @@ function load(tls: CheckedSide): Loaded {
   try {
     checkPair(context)
   } catch (error) {
-    throw new Error(`the certificate and key cannot be used: ${reasonOf(error)}`, { cause: error })
+    const message = `the certificate and key cannot be used: ${reasonOf(error)}`
+    throw new Error(message + filesOf(tls.cert, tls.key), { cause: error })
   }
   return context
 }
@@ -364,12 +365,18 @@ function blocksOf(name: string, text: string | undefined): string[] | undefined 
   throw new Error(`option 'tls.${name}' is not complete: an END line is missing`)
 }
 
-function checkCertificate(block: string): void {
+/** Names the options that are paths, for the end of a message. PEM text may be a private key. */
+function filesOf(...options: (string | undefined)[]): string {
+  const paths = options.filter((given) => given !== undefined && !isPem(given))
+  return paths.length === 0 ? '' : ` (${paths.join(', ')})`
+}
+
+function checkCertificate(block: string, ca: string | undefined): void {
   try {
     new X509Certificate(block)
   } catch (error) {
     const message = `option 'tls.ca' contains something other than certificates: ${reasonOf(error)}`
-    throw new Error(message, { cause: error })
+    throw new Error(message + filesOf(ca), { cause: error })
   }
 }
 

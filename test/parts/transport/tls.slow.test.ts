@@ -384,8 +384,17 @@ test('a key of another type than its certificate is refused', (t) => {
   const { privateKey } = generateKeyPairSync('ed25519')
   const key = privateKey.export({ type: 'pkcs8', format: 'pem' })
   t.throws(() => checkTls({ ...issued.get(1)!, key }), {
-    message: /does not belong to the certificate: its type is ed25519, .* for the type ec$/,
+    message: /does not belong to the certificate: its type is ed25519, .* for the type ec \(/,
   })
+})
+
+test('an unusable PEM file is named, and a key that was given as text is not shown', (t) => {
+  const { cert, key } = issued.get(1)!
+  const broken = `${authority.dir}/broken.pem`
+  writeFileSync(broken, authority.text(cert).replaceAll('\n', '\r'))
+  const message = /^[^-]* \([^()]*broken\.pem\)$/
+  t.throws(() => checkTls({ cert: broken, key: authority.text(key) }), { message })
+  t.throws(() => checkTls({ cert, key, ca: broken }), { message })
 })
 
 test('a PEM file is refused if it is in UTF-16, even in part', (t) => {
