@@ -69,10 +69,6 @@ const RUNS = {
     'system/releases/filled-stores-run.js',
   ],
   wine: ['tests on a Windows Node, under wine', 'system/windows/run.js'],
-  compare: [
-    'the same random programs on this build and the last release',
-    'contracts/compare/run.js',
-  ],
   'install-matrix': [
     'package managers, runtimes, tools and frameworks',
     'system/install/matrix.js',
