@@ -124,6 +124,12 @@ test.serial('a report has the votes of its process, and a leader’s the voters 
   for (const message of [null, 'vivarium', {}]) t.is(reportIn(message), undefined)
 })
 
+test.serial('the preload leaves the workers of a child process’s own cluster alone', async (t) => {
+  // The child has inherited the flags of a worker, but was given an environment of its own.
+  const fake = await preload(t, { VIVARIUM_DRAIN_MS: undefined, [SERVICE_VARIABLE]: undefined })
+  t.deepEqual([supervision(), fake.exits, fake.sent], [undefined, [], []])
+})
+
 test.serial('a worker reports each change of its newest open session', async (t) => {
   const fake = await preload(t)
   fake.order({ act: 'ping' }, 'NODE_CLUSTER')
