@@ -215,6 +215,26 @@ onUnix.serial(
   },
 )
 
+test.serial('a restart stops no worker for an installation that it cannot use', async (t) => {
+  const dir = temporaryDirectory(t)
+  const preload = join(dir, 'node_modules/vivarium/dist/module/cluster/worker.bundle.cjs')
+  const [oldest, newest] = PROTOCOL_RANGE
+  mkdirSync(dirname(preload), { recursive: true })
+  writeFileSync(preload, `exports.protocol = [${oldest}, ${newest + 1}]`)
+  const { fake, forks } = fakeForks(t)
+  const workers = await startWorkers({ exec: join(dir, 'a.js') })
+  const before = workers.status()
+  for (const [text, message] of [
+    ['exports.channels = {}', /a.js runs an older release/],
+    [`exports.protocol = [${newest + 1}, ${newest + 1}]`, /a.js runs a newer release/],
+  ] as const) {
+    writeFileSync(preload, text)
+    await t.throwsAsync(fake.msOf(workers.restart()), { code: 'INCOMPATIBLE_RELEASE', message })
+    t.deepEqual([workers.status(), forks.length], [before, 1])
+  }
+  await workers.close()
+})
+
 onUnix.serial(
   'without cwd, a restart warns if the link has left the release of its program',
   async (t) => {
