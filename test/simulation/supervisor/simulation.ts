@@ -120,7 +120,8 @@ class Day {
       world.release = random.chance(0.6)
         ? random.pick(['good', 'good', 'warms up'])
         : random.pick(BROKEN_RELEASES)
-      // The seeds that tests and planted bugs name depend on this draw.
+      // The result is unused. Without this draw, the seeds that regression tests and planted bugs
+      // name would run other scenarios.
       random.chance(0.9)
       this.#call('reloads', () => this.#reload())
       return `reloads a release: ${world.release}`
