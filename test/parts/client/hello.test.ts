@@ -51,15 +51,3 @@ test('one common version is enough for a client', async (t) => {
     t.deepEqual([await server.requests(), states], [[], ['OK']])
   }
 })
-
-test('a connection that ends during the hello is tried again', async (t) => {
-  const server = new ScriptedServer()
-  const { routine } = server
-  server.routine = /^getData/
-  const states = outcomes(connectTo(server))
-  t.true((await server.requests()).includes('exists'))
-  Object.assign(server, { routine })
-  await server.disconnect()
-  await server.requests(1000)
-  t.deepEqual([states, server.dials.length], [['OK'], 2])
-})

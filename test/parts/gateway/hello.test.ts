@@ -14,9 +14,11 @@ for (const [name, path, err] of [
   test(`a client ${name} is refused, and its pipelined write is ignored`, async (t) => {
     const { gateway, port } = await served(t)
     const raw = await client(t, port)
-    raw.send({ kind: 'getData', path, watch: false }, 1)
-    raw.send({ kind: 'setData', path: '/', data: Buffer.from('a'), version: 0 }, 2)
-    t.deepEqual(await raw.lines(2), [`reply 1 ${err}`, 'closed'])
+    // The refusal waits for the answer to this request, so the connection is still open.
+    raw.send({ kind: 'sync', path: '/' }, 1)
+    raw.send({ kind: 'getData', path, watch: false }, 2)
+    raw.send({ kind: 'setData', path: '/', data: Buffer.from('a'), version: 0 }, 3)
+    t.deepEqual(await raw.lines(3), ['reply 1 0', `reply 2 ${err}`, 'closed'])
     t.deepEqual(gateway.refusals(), { INCOMPATIBLE_RELEASE: 1 })
     const other = await client(t, port)
     t.is(await other.err({ kind: 'setData', path: '/', data: Buffer.from('b'), version: 0 }), 0)

@@ -21,6 +21,8 @@ for (const release of ['old', 'new'] as const)
       t.like(ended, { code: 1, stdout: '' })
       t.true(hasUpgradeStep(ended.stderr), ended.stderr)
     }
+    // A change that the primary had begun might not show yet. This one waits for it.
+    t.like(await service.command(release, 'scale', '1', '--dir', service.data), { code: 0 })
     t.deepEqual(await ask(), before)
   })
 
