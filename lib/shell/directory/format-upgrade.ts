@@ -17,6 +17,7 @@ import {
   raiseFormatVersion,
 } from '../storage/database-file.js'
 import { SlotLock, isLocked } from '../storage/slot-lock.js'
+import { isClaimed } from './claim.js'
 import { hasOlderEnsembleFile, heldSlotsOf, upgradeEnsembleFile } from './ensemble-file.js'
 import { hasOlderInstanceFile, upgradeInstanceFile } from './instance-file.js'
 import { holderOf, isRecordedHolder } from './slot-holder.js'
@@ -44,11 +45,13 @@ export function isUpgraded(dir: string): boolean {
 }
 
 /**
- * Changes no file.
+ * Changes no file. Skips a directory that this thread has claimed, because a look at its files could
+ * release this process's locks on them.
  *
  * @throws ZooKeeperError INCOMPATIBLE_RELEASE if a process of an older release uses the directory.
  */
 export function checkNoOlderProcess(dir: string): void {
+  if (isClaimed(dir)) return
   if (olderSlotOf(dir) === undefined || isLocked(join(dir, UPGRADE_LOCK))) return
   // An upgrade may have ended since the first look.
   const id = olderSlotOf(dir)

@@ -53,7 +53,9 @@ export async function checkPeers(
   if (ensemble.kind === 'shared' || isUpgraded(dir)) return
   const found: Findings = { older: undefined, hasCurrent: false, isComplete: false }
   const end = performance.now() + TIMEOUT_MS
-  const isOver = (): boolean => found.isComplete || found.hasCurrent || performance.now() > end
+  // Another process of the directory may have passed the check, and then needs the listen address.
+  const isOver = (): boolean =>
+    found.isComplete || found.hasCurrent || performance.now() > end || isUpgraded(dir)
   if (ensemble.kind === 'listed') await greetMembers(options, ensemble, found, isOver)
   else await probeInstances(options, ensemble, lookUp, found, isOver)
   if (found.older !== undefined && !found.hasCurrent) throw olderReleaseError(found.older)
@@ -86,7 +88,7 @@ async function greetMembers(
     ...identityOf(id, voterIds, new Map(peers).get(id) ?? listen),
     oldestProtocol: 1,
   }
-  while (!isOver() && !isUpgraded(options.dir)) {
+  while (!isOver()) {
     checkNoOlderProcess(options.dir)
     const transport = transportOf(options, { identity, listen, peers: running, accept })
     try {

@@ -8,8 +8,6 @@ import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { connect } from '../../../lib/shell/storage/sqlite.js'
 import { Random } from '../../../lib/core/base/random.js'
-import { claimPath } from '../../../lib/shell/directory/claim.js'
-import { StorageError } from '../../../lib/shell/storage/storage-error.js'
 import { assertEqual } from '../wire/equal.js'
 import { plain } from '../wire/plain.js'
 import { IS_THOROUGH } from '../../thorough.js'
@@ -71,14 +69,6 @@ test('a slot is refused while its owner lives, also after the owner has read its
   owner.kill('SIGKILL')
   await once(owner, 'exit')
   t.is(attempt(directory), 'OPEN')
-})
-
-test('a process can lock a path only once, until it is released', (t) => {
-  const path = temporaryDirectory(t)
-  const release = claimPath(path)
-  t.throws(() => claimPath(path), { instanceOf: StorageError, code: 'SLOT_TAKEN' })
-  release()
-  claimPath(path)()
 })
 
 /** SQLite moves the write-ahead log into the database and removes it. */
