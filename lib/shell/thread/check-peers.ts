@@ -13,8 +13,11 @@ import type { Member } from '../../core/protocol/member.js'
 import { olderReleaseError } from '../../core/protocol/upgrade.js'
 import { checkNoOlderProcess, isUpgraded } from '../directory/format-upgrade.js'
 import { isAnswered } from '../directory/probe.js'
+import { databasePathOf, lockPathOf } from '../directory/slots.js'
 import type { Ensemble, InstanceEnsemble } from '../directory/slots.js'
 import { handledElsewhere } from '../logging/ignored-errors.js'
+import { exists } from '../platform/presence.js'
+import { createFile } from '../storage/file-access.js'
 import { SocketTransport } from '../transport/socket-transport.js'
 import type { TransportEvents } from '../transport/transport.js'
 import type { ThreadOptions } from './thread-options.js'
@@ -41,7 +44,7 @@ interface Findings {
 }
 
 /**
- * Changes no file. Does nothing in a directory that this release has used before.
+ * Changes no file if it throws. Does nothing in a directory that this release has used before.
  *
  * @throws ZooKeeperError INCOMPATIBLE_RELEASE if the ensemble runs an older release.
  */
@@ -53,9 +56,7 @@ export async function checkPeers(
   if (ensemble.kind === 'shared' || isUpgraded(dir)) return
   const found: Findings = { older: undefined, hasCurrent: false, isComplete: false }
   const end = performance.now() + TIMEOUT_MS
-  // Another process of the directory may have passed the check, and then needs the listen address.
-  const isOver = (): boolean =>
-    found.isComplete || found.hasCurrent || performance.now() > end || isUpgraded(dir)
+  const isOver = (): boolean => found.isComplete || found.hasCurrent || performance.now() > end
   if (ensemble.kind === 'listed') await greetMembers(options, ensemble, found, isOver)
   else await probeInstances(options, ensemble, lookUp, found, isOver)
   if (found.older !== undefined && !found.hasCurrent) throw olderReleaseError(found.older)
@@ -88,12 +89,19 @@ async function greetMembers(
     ...identityOf(id, voterIds, new Map(peers).get(id) ?? listen),
     oldestProtocol: 1,
   }
-  while (!isOver()) {
-    checkNoOlderProcess(options.dir)
+  const { dir } = options
+  const lockPath = lockPathOf(dir, id)
+  // A process that has passed the check needs the listen address, so the others must leave it free.
+  // Until its database exists, the lock file alone tells them.
+  const hasPassed = (): boolean =>
+    isUpgraded(dir) || (exists(lockPath) && !exists(databasePathOf(dir, id)))
+  while (!isOver() && !hasPassed()) {
+    checkNoOlderProcess(dir)
     const transport = transportOf(options, { identity, listen, peers: running, accept })
     try {
       await transport.start(NO_EVENTS)
-      while (!isOver()) await delay(PAUSE_MS)
+      while (!isOver() && !hasPassed()) await delay(PAUSE_MS)
+      if (found.older === undefined) createFile(lockPath)
     } catch (error) {
       // Another process of this directory may be making the same check.
       if (codeOf(error) !== 'ADDRESS_IN_USE') throw error
