@@ -45,8 +45,8 @@ export function isUpgraded(dir: string): boolean {
 }
 
 /**
- * Changes no file. Skips a directory that this thread has claimed, because a look at its files could
- * release this process's locks on them.
+ * Changes no file. Skips a directory that this thread has claimed, because a look at its files
+ * could release this process's locks on them.
  *
  * @throws ZooKeeperError INCOMPATIBLE_RELEASE if a process of an older release uses the directory.
  */
