@@ -49,9 +49,9 @@ export interface Row<S> {
 export const TENANTS: readonly string[] = ['ann', 'bob']
 
 export const EXEMPT: Readonly<Record<string, string>> = {
-  'Coordinator.off Coordinator.removeWatches GroupMembership.off LiveObject.off PersistentEphemeral.off ReplicaHandle.off Store.off Workers.off':
+  'Coordinator.off Coordinator.removeWatches GroupMembership.off LiveObject.off PersistentEphemeral.off QueueWorker.off ReplicaHandle.off Store.off Workers.off':
     'the function only identifies what to remove',
-  'Coordinator.on GroupMembership.on LiveObject.on PersistentEphemeral.on ReplicaHandle.on Store.on Workers.on':
+  'Coordinator.on GroupMembership.on LiveObject.on PersistentEphemeral.on QueueWorker.on QueueWorker.once ReplicaHandle.on Store.on Workers.on':
     'each event has its own row',
   'Coordinator.addWatch Lockable.with': 'abstract; the classes that implement it have rows',
   'Shared.queue Shared.settings Shared.store Shared.topic':

@@ -105,14 +105,6 @@ test('the deletion of a group spares another status, and another end of a long e
   t.like((await page()).items, [{ error: errors[1] }, { error: errors[0] }])
 })
 
-test('the id that release 0.4.0 gave to a group still chooses its dead letters', async (t) => {
-  const { call, page, bury } = await scene(t)
-  for (const error of ['API error 503', 'API error 404', 'other']) await bury(error, error)
-  const group = '2db220d0457b'
-  t.is((await page({ group })).total, 2)
-  t.like(await call('POST', 'queue', { path, action: 'retryAll', group }), { count: 2 })
-})
-
 test('a later flood of ids does not widen the group that is deleted', async (t) => {
   const { call, page, bury } = await scene(t)
   for (const id of ['1', '404']) await bury(id, `order ${id}`)

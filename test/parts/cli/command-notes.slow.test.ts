@@ -19,6 +19,7 @@ import { RecordedOutput, printedBy } from './recorded-output.js'
 import { vivarium } from './support.js'
 
 const DRY = { 'dry-run': true }
+const HEADER = '{"exportFormat":2}'
 const EPHEMERAL = 'note: 1 ephemeral znodes are left out'
 const NO_KINDS =
   'note: a server does not tell which znodes are containers or have a time to live: --dir does'
@@ -73,6 +74,7 @@ test.serial('an import announces temporary ACLs and many writes', async (t) => {
   await imported([counted, child], { plain: true }, '/plain')
   await zk.sync()
   t.deepEqual(await exported({ dir }, '/plain'), [
+    HEADER,
     '{"path":"/","sequence":1}',
     '{"path":"/0000000005","data":"x","ttl":1000000000}',
   ])
@@ -119,6 +121,7 @@ test.serial('an export names what it leaves out, and refuses a hidden ACL', asyn
   const gone = (path: string): string =>
     `note: the quota of ${path} is left out, because that znode is not exported`
   t.deepEqual(await exported(server, '/a'), [
+    HEADER,
     '{"path":"/","sequence":4}',
     'note: a server does not tell whether the quota of /a/count holds without enforceQuota: --dir does',
     '{"path":"/count","quota":{"hardCount":5}}',
@@ -163,13 +166,14 @@ test.serial('an export reads a compacted store again, up to 50 times', async (t)
   }
   const root = '{"path":"/"}'
   const compacted = ['own', 'store-compacting', 'store-keys-1']
-  t.deepEqual(await exported(49, compacted), [root, '{"path":"/store-keys-1"}', EPHEMERAL])
+  t.deepEqual(await exported(49, compacted), [HEADER, root, '{"path":"/store-keys-1"}', EPHEMERAL])
   t.deepEqual(await exported(50, compacted), [
+    HEADER,
     'note: keys of /s may be missing, because it was compacted during each read',
     root,
     EPHEMERAL,
   ])
-  t.deepEqual(await exported(0), [root, EPHEMERAL])
+  t.deepEqual(await exported(0), [HEADER, root, EPHEMERAL])
 })
 
 test.serial('resources are listed by name, and an unknown name gets the known ones', async (t) => {

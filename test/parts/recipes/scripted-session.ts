@@ -4,6 +4,7 @@ import { op } from '../../../lib/app/api/op.js'
 import type { Op } from '../../../lib/app/api/op.js'
 import type { Coordinator } from '../../../lib/app/session/coordinator.js'
 import { Context } from '../../../lib/app/session/state/context.js'
+import { HeldDeliveries } from '../../../lib/app/session/state/held-deliveries.js'
 import { codeOf } from '../../../lib/core/base/kind.js'
 import { PROTOCOL_VERSION } from '../../../lib/core/protocol/member.js'
 import { nameOf, parentOf } from '../../../lib/core/protocol/path.js'
@@ -69,7 +70,7 @@ export class ScriptedSession extends EventEmitter {
   }
   readonly scope = {
     prefix: '',
-    state: {},
+    state: { deliveries: new HeldDeliveries() },
     pending: 0,
     wasBlocked: false,
     toTreePath: (path: string): string => this.scope.prefix + path,

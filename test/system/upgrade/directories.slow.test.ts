@@ -54,12 +54,12 @@ for (const [kind, optionsOf] of Object.entries(KINDS)) {
       await warned(stray, /waits for/)
       t.is(await write(await serve(t, NEW, options)), 3)
       t.deepEqual(stray.lines, [])
-      return
+    } else {
+      await suspend(upgraded.process)
+      const after = filesIn(dir)
+      t.regex(await run(t, OLD, { join: options }), /^NEWER_FORMAT/)
+      t.deepEqual(filesIn(dir), after)
     }
-    await suspend(upgraded.process)
-    const after = filesIn(dir)
-    t.regex(await run(t, OLD, { join: options }), /^NEWER_FORMAT/)
-    t.deepEqual(filesIn(dir), after)
   })
 }
 
