@@ -19,8 +19,7 @@ import { memberTls } from './serve/tls-flags.js'
 
 /**
  * @param size The number of voters of a shared directory; `undefined` for the other kinds.
- * @param statuses The statuses of the replicas that run in the directory. Replicas of earlier
- *   releases omit `ensemble`.
+ * @param statuses The statuses of the replicas that run in the directory.
  * @param voters The voters in `/zookeeper/config`. The service's option `peers` may be out of date.
  * @throws Failure if a secret or a certificate is missing, or if the members accept no further
  *   process.
@@ -32,7 +31,7 @@ export function joinOptionsFor(
   voters: readonly ListedVoter[],
   flags: Flags,
 ): Omit<JoinOptions, 'dir'> {
-  const { ensemble, access } = statuses.find((status) => status.ensemble !== undefined) ?? {}
+  const { ensemble, access } = statuses[0] ?? {}
   // An instance usually runs in a container, which has its secret in an environment variable and
   // not in a file. A stopped service cannot tell whether it has one.
   const isInstance = ensemble?.kind === 'instance' && access?.hasSecret === true
@@ -56,8 +55,8 @@ export function joinOptionsFor(
     throw usageFailure('--accept-secret-file needs --secret-file')
   if (size !== undefined) return { size, observer: true, secret, acceptSecret }
   if (ensemble === undefined || ensemble.kind === 'shared' || access === undefined) {
-    const message = `${dir} belongs to a listed member of an earlier release: use --connect, at a gateway`
-    throw new Failure(EXIT.refused, 'UNIMPLEMENTED', message)
+    const message = `no replica in ${dir} has told this command how to join its ensemble`
+    throw new Failure(EXIT.unreachable, 'CONNECTION_LOSS', message)
   }
   const { listen } = ensemble
   const [cert, key, ca] = ['tls-cert', 'tls-key', 'tls-ca'].map((name) => flagValue(flags, name))

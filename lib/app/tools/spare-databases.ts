@@ -61,7 +61,7 @@ async function tryToRemove(dir: string, since: number): Promise<boolean> {
 
 /** True for the slot of a voter, of a listed member, or the main slot of an instance. */
 function isMainSlot(dir: string, id: number, { voters, ensemble }: LiveStatus): boolean {
-  if (voters.includes(id) || ensemble === undefined) return true
+  if (voters.includes(id)) return true
   if (ensemble.kind === 'instance') return id === instanceIdsOf(dir).id
   return ensemble.kind === 'listed' && id < LISTED_IDS
 }

@@ -109,7 +109,7 @@ async function list(flags: Flags, output: Output): Promise<readonly ListedVoter[
 async function initialVoters(dir: string, flags: Flags): Promise<readonly ListedVoter[]> {
   const live = await openLiveState(dir, undefined, waitOptionsOf(flags, DIRECTORY_TIMEOUT_MS))
   const [status] = (await live?.statuses().finally(() => live.close())) ?? []
-  const addresses = new Map(status?.ensemble?.kind === 'listed' ? status.ensemble.peers : [])
+  const addresses = new Map(status?.ensemble.kind === 'listed' ? status.ensemble.peers : [])
   const ids = status?.voters ?? (await inspect(dir)).find(({ voters }) => voters)?.voters ?? []
   return ids.map((id) => ({ id, address: addresses.get(id) ?? '' }))
 }

@@ -135,12 +135,18 @@ test.serial('an export names what it leaves out, and refuses a hidden ACL', asyn
   await zk.setACL('/zookeeper/quota', acl.world(PERMS.ADMIN))
   t.deepEqual(await exported(server, '/a/soft'), [
     'note: quotas are left out: /zookeeper/quota may not be read',
+    HEADER,
     '{"path":"/"}',
     NO_KINDS,
   ])
-  t.deepEqual(await exported({ ...server, plain: true }, '/a/soft'), ['{"path":"/"}', NO_KINDS])
+  t.deepEqual(await exported({ ...server, plain: true }, '/a/soft'), [
+    HEADER,
+    '{"path":"/"}',
+    NO_KINDS,
+  ])
   await zk.create('/hidden', '', { acl: [...acl.readOnly, ...acl.digest('ann', 'secret')] })
   t.deepEqual(await exported({ ...server, plain: true }, '/hidden'), [
+    HEADER,
     '1 NO_AUTH: the ACL of /hidden is hidden: add --auth with a user who may change it',
   ])
 })

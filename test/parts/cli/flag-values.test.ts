@@ -287,7 +287,7 @@ test('a command joins listed members as they are set up, or says what it lacks',
       { id: 2, address: 'tcp://new:1' },
       { id: 3, address: '' },
     ]
-    return joinOptionsFor('d', undefined, [{}, status] as never, voters, {})
+    return joinOptionsFor('d', undefined, [status] as never, voters, {})
   }
   const common = {
     listen,
@@ -314,8 +314,8 @@ test('a command joins listed members as they are set up, or says what it lacks',
       'the members in d have no secret and no TLS, so they accept no further process over TCP: use --connect, at a gateway',
   })
   t.throws(() => joinOptionsFor('d', undefined, [], [], {}), {
-    code: 'UNIMPLEMENTED',
-    message: 'd belongs to a listed member of an earlier release: use --connect, at a gateway',
+    code: 'CONNECTION_LOSS',
+    message: 'no replica in d has told this command how to join its ensemble',
   })
 })
 

@@ -241,7 +241,7 @@ test.serial(
     const { stdout, stderr } = await run('queue mails clear dead --yes --id d')
     t.regex(stderr, /API error 500/)
     t.is(stdout, 'deleted 1 dead letter\n')
-    t.like(await json('queue mails clear dead --yes --error', 'API error *'), [
+    t.like(await json('queue mails clear dead --yes --error', 'API error 502'), [
       { deleted: 1, errors: [{ count: 1, error: 'API error 502' }] },
     ])
   },

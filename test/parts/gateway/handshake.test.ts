@@ -181,7 +181,7 @@ test('a too long connect request is refused as soon as its length has arrived', 
   t.is(gateway.refusals()['FRAME_TOO_LARGE'], 1)
 })
 
-test('the counters in the report of a connection are live, as in the last release', async (t) => {
+test('the counters in the report of a connection are live', async (t) => {
   const gateway = await gatewayOver(t, new FakeSessions())
   await client(t, gateway.port)
   t.is(gateway.connections()[0]?.counters.received, 1)

@@ -1,4 +1,4 @@
-/** The limits on the state and on messages, as of 0.7.0. Lower ones would break programs. */
+/** The limits on the state and on messages. Stored data must still fit, so they must not fall. */
 import test from 'ava'
 import { fittingBytes } from '../../../lib/shell/host/memory-limit.js'
 import { rewriteBytesMax } from '../../../lib/shell/jute/large-messages.js'

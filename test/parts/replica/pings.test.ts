@@ -5,10 +5,7 @@ import { Lease, SESSION_TIMEOUT_MS_MIN } from '../../../lib/app/api/lease.js'
 import { heartbeatIntervalMs } from '../../../lib/core/base/time-budget.js'
 import { Cluster } from './cluster.js'
 
-/**
- * The owner of a session at a member of the last release, which sends the newest heartbeat with
- * each pong.
- */
+/** The owner of a session, whose newest heartbeat reaches the leader only after each pong. */
 class Owner {
   readonly #cluster: Cluster
   readonly #id: number

@@ -74,14 +74,6 @@ test('without any version, the message names the one that this Node should have'
   )
 })
 
-test('the versions are those that the settings of 0.8.0 for npm and pnpm name', (t) => {
-  const { optionalDependencies } = JSON.parse(readFileSync(rootPath('package.json'), 'utf8'))
-  const installed = Object.values<string>(optionalDependencies).map((spec) =>
-    spec.split('@').at(-1),
-  )
-  t.deepEqual(installed, ['12.9.0', '13.2.0'], 'see "Two versions of SQLite" in package.md')
-})
-
 test('the manual’s settings for npm and pnpm name no version, so they survive an upgrade', (t) => {
   const manual = readFileSync(rootPath('docs/reference/installing.md'), 'utf8')
   t.regex(manual, /"allowScripts": \{ "better-sqlite3"/)

@@ -1,4 +1,4 @@
-/** The sizes that 0.7.0 counts toward its limits. A higher count would refuse programs earlier. */
+/** The sizes that count toward the limits. With a higher count, stored data may not fit. */
 import test from 'ava'
 import { bytesOfAcl } from '../../../lib/core/tree/access.js'
 import { heapBytesOfAcl } from '../../../lib/core/tree/acl-table.js'

@@ -30,7 +30,7 @@ export const FEWER_WRITES: readonly Bug[] = [
     checks: [{ kind: 'recipe', name: 'queue', seed: 3 }],
   },
   {
-    name: 'old-consumer-unpadded',
+    name: 'unwritten-tokens-unpadded',
     description: 'a consumer without written tokens gets no empty txns for them',
     edits: [['core/replica/leader/tokens.js', 'writesTokens === true ? zxid', 'true ? zxid']],
     checks: [{ kind: 'test', name: 'parts/replica/tokens' }],

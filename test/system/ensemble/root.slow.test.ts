@@ -70,7 +70,7 @@ test('a listed member starts although a killed process has left a socket of root
   const first = await Remote.join(t, options, SERVICE)
   await first.call('create', '/a', 'kept')
   await first.kill()
-  // Releases up to 0.8.0 do not give root's sockets away.
+  // A stored directory may have a socket that root has not given away.
   fs.chownSync(join(dir, '1.life'), 0, 0)
   const second = await Remote.join(t, options, SERVICE)
   t.is(await second.call('data', '/a'), 'kept')

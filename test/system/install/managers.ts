@@ -39,11 +39,6 @@ function managersIn(tools: string, needsScript: boolean): Manager[] {
     { name: 'npm', add: ['npm', 'install'], ...plain },
     { name: 'pnpm', add: pnpm(builds), ...plain },
     {
-      name: 'pnpm with the settings of 0.8.0',
-      add: pnpm('!better-sqlite3@12.9.0,!msgpackr-extract'),
-      ...plain,
-    },
-    {
       name: 'Yarn 1',
       add: [...yarn1, 'add'],
       restore: needsScript ? undefined : [...yarn1, 'install', '--ignore-scripts'],
