@@ -121,7 +121,7 @@ test.serial('only a run that holds up a later one gets a warning, and only one',
 test('a schedule goes on if its runs find no free space in its znode', async (t) => {
   const { world, one, zk, errors } = await services(t, 'replicas', { size: 1 })
   await zk.create('/schedules')
-  await zk.setQuota('/schedules', { hardBytes: 150 })
+  await zk.setQuota('/schedules', { hardBytes: 136 })
   let runs = 0
   one.schedule('s', '* * * * * *', () => (runs += 1))
   await world.until(() => runs === 3)

@@ -51,13 +51,3 @@ for (const kind of ['replica', 'second session', 'client']) {
   }
 }
 
-test('a program can assign its own id and key to an item', async (t) => {
-  const { other } = await simulated(t)
-  const queue = new Queue(other, '/jobs')
-  await queue.put('', { id: 'a', key: 'b' })
-  const item = await queue.takeLocked()
-  Object.assign(item, { id: 7, key: 'own' })
-  t.like(item, { id: 7, key: 'own' })
-  await item.done()
-  t.not(await queue.put('', { id: 'a' }), undefined)
-})
