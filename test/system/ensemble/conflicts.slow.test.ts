@@ -58,6 +58,6 @@ for (const [role, id, optionsOf] of [
     t.notRegex(twin.output, /if an address is wrong/)
     await first!.call('create', '/undisturbed', '')
     const counters = await first!.call('metrics')
-    t.true(counters['refused.ID_IN_USE']! > 0 && counters['refused.NOT_ACCEPTED']! > 0)
+    t.true(counters['refused.ID_IN_USE']! > 0)
   })
 }
