@@ -17,6 +17,8 @@ const COMMENT = String.raw`(?<!\S)#[^\n]*`
 const VALUES = [
   // Without quotes.
   String.raw`(?:[^\s#'"\x60][^#\n]*)?(?:${COMMENT})?`,
+  // Empty, as in `NAME=# comment`, but not as in `COLOR=#fff`.
+  String.raw`#(?!\S)[^\n]*`,
   // In quotes, perhaps with line breaks and escaped quotes.
   ...['"', "'", '`'].map((q) => `${q}[^${q}]*(?:(?<=\\\\)${q}[^${q}]*)*${q}${BLANKS}(?:#[^\\n]*)?`),
   // As in "{"a":"b"}", but not as in "a" B="b".
@@ -85,7 +87,7 @@ export class EnvFile {
           `${name} in ${this.#path} has \\r in double quotes, which is a carriage return. Put a path in 'single quotes'`,
         )
       // As in "C:\dir\", if the next quote is that of a line such as COLOR="#fff".
-      if (/\\["'`][^\S\n]*\n/.test(value))
+      if (/\\["'`][^\S\n]*\n\s*(?:#|(?:export\s+)?[\w.-]+\s*=)/.test(value))
         throw usageFailure(
           `${name} in ${this.#path} has a backslash before a quote at the end of a line, and so includes the next line. Write a path without quotes`,
         )

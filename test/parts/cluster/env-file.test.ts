@@ -35,6 +35,10 @@ test('a value keeps its text, whatever other lines and comments contain', (t) =>
     [`'"Shop" <a@example.com>'`, '"Shop" <a@example.com>'],
     ["it's # why", "it's"],
     [' # none', ''],
+    ['# none', ''],
+    ['#', ''],
+    ['"say \\"hi\\"\\nand go"', 'say \\"hi\\"\nand go'],
+    ['"{\n \\"a\\": \\"b\\"\n}"', '{\n \\"a\\": \\"b\\"\n}'],
     ['b\n# A_1=b#c', 'b'],
     [`'"b"'\n# A_1="b"`, '"b"'],
   ] as const) {
@@ -66,10 +70,11 @@ test('a line that would be skipped or misread is refused by its number, and is n
     code: 'USAGE',
     message: /^A_1 in (?!.*secret).*carriage return/,
   })
-  t.throws(() => read('A_1="C:\\secret\\"\nD_1="#fff"'), {
-    code: 'USAGE',
-    message: /^A_1 in (?!.*secret).*includes the next line/,
-  })
+  for (const next of ['D_1="#fff"', '\n export D_1 = "#fff"', '# as in "#fff"'])
+    t.throws(() => read(`A_1="C:\\secret\\"\n${next}`), {
+      code: 'USAGE',
+      message: /^A_1 in (?!.*secret).*includes the next line/,
+    })
 })
 
 test.serial('the environment overrides the file, with a warning that shows no value', (t) => {
