@@ -24,6 +24,8 @@ import { DAY_MS, TimeZone } from './time-zone.js'
 import { dateOf, timeText } from '../common/date.js'
 
 const SECOND_MS = 1000
+/** Enough to list every value of every field but the year. */
+const EXPRESSION_LENGTH_MAX = 1024
 
 let croner: typeof Croner | undefined
 
@@ -37,6 +39,20 @@ const parse = memoize(64, (expression) => {
   const isDate = local.getOnce() !== null
   return { local, isDate, isEveryHour: !isDate && new CronPattern(expression).hour.every(Boolean) }
 })
+
+/**
+ * Parses the arguments of a call. A stored schedule is read with `new Cron`, which accepts more.
+ *
+ * @throws TypeError (`BAD_ARGUMENTS`) like the constructor, and if the expression is too long.
+ */
+export function checkCron(expression: unknown, timeZone: unknown, now?: number): Cron {
+  if (typeof expression === 'string' && expression.length > EXPRESSION_LENGTH_MAX) {
+    throw badArguments(
+      `a cron expression must have at most ${EXPRESSION_LENGTH_MAX} characters, not ${expression.length}`,
+    )
+  }
+  return new Cron(expression, timeZone, now)
+}
 
 export class Cron {
   /** The expression in croner's syntax, in which it is stored. */

@@ -12,7 +12,7 @@ import { fetchChildren, fetchStat, fetchZnode } from '../../common/reads.js'
 import { abortable } from '../../common/requests.js'
 import { serialized } from '../../common/serialize.js'
 import { inSlices } from '../../common/slices.js'
-import { Cron } from '../../jobs/cron.js'
+import { checkCron } from '../../jobs/cron.js'
 import { logQueue } from '../queue-log.js'
 import { multiInFolders } from '../znodes/queue-folders.js'
 import { RACE_CODES, pathIn } from '../znodes/queue-format.js'
@@ -58,7 +58,7 @@ export async function storeSchedule(
   const { session, queue, signal } = target
   const { id, timeZone, missed } = asked
   const data = checkData(session, given)
-  const cron = typeof asked.when === 'string' ? new Cron(asked.when, timeZone) : undefined
+  const cron = typeof asked.when === 'string' ? checkCron(asked.when, timeZone) : undefined
   const when = cron?.isRewrittenDate === true ? cron.expression : asked.when
   const definition = { ...asked, when }
   for (const warning of cron?.warnings ?? [])
