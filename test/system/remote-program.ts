@@ -120,7 +120,7 @@ const handlers: Handlers = {
     }
   },
   settled: () => issued,
-  setData: (path, data, version) => sessionOf().setData(path, data, version),
+  setData: (path, data, version = -1) => sessionOf().setData(path, data, version),
   delete: (path) => sessionOf().delete(path),
   exists: (path) => sessionOf().existsSync(path) !== null,
   children: (path) => sessionOf().getChildrenSync(path).children,

@@ -146,6 +146,19 @@ export function checkOptions<Options>(
   }
 }
 
+/**
+ * Rejects a guard or a time that is present but `undefined`, as in `{ ifVersion: entry?.version }`.
+ * If it counted as absent, the call would lose its condition, its expiry or its delay.
+ */
+export function checkDefined<Options extends object>(
+  options: Options | undefined,
+  name: keyof Options & string,
+  expected: string = 'a number of ms',
+): void {
+  if (options === undefined || options[name] !== undefined || !(name in options)) return
+  throw badArguments(`option '${name}' must be ${expected} or be left out, not undefined`)
+}
+
 export function checkBoolean(name: string, value: unknown): asserts value is boolean | undefined {
   if (value === undefined || typeof value === 'boolean') return
   throw badArguments(`option '${name}' must be a boolean, not ${describe(value)}`)

@@ -53,7 +53,7 @@ export interface CreateOpOptions {
    * `container`. By default a znode has no TTL. Apache ZooKeeper refuses this option in its default
    * configuration.
    */
-  readonly ttl?: number | undefined
+  readonly ttl?: number
   /**
    * The access control list of the znode, with at most 128 entries and 8 KiB. Children do not
    * inherit it.
@@ -177,15 +177,32 @@ export interface OpBuilders {
 }
 
 /**
+ * Returns a call's version, or −1 if the argument was left out. A default parameter would also
+ * turn `stat?.version` into −1, and so drop the condition. `checkVersion` refuses `undefined`.
+ */
+export function versionOf(version: number | undefined, isPassed: boolean): number {
+  return isPassed ? version! : -1
+}
+
+/**
  * Builders for the operations of {@link Coordinator.multi} and the reads of
  * {@link Coordinator.multiRead}, like ZooKeeper's `Op`. A builder only stores its arguments;
  * `multi` and `multiRead` validate and copy them.
  */
 export const op: OpBuilders = {
   create: (path, data, options) => ({ kind: 'create', path, data, options }),
-  delete: (path, version = -1) => ({ kind: 'delete', path, version }),
-  setData: (path, data, version = -1) => ({ kind: 'setData', path, data, version }),
-  check: (path, version = -1) => ({ kind: 'check', path, version }),
+  delete: (path, ...rest) => ({
+    kind: 'delete',
+    path,
+    version: versionOf(rest[0], rest.length > 0),
+  }),
+  setData: (path, data, ...rest) => ({
+    kind: 'setData',
+    path,
+    data,
+    version: versionOf(rest[0], rest.length > 0),
+  }),
+  check: (path, ...rest) => ({ kind: 'check', path, version: versionOf(rest[0], rest.length > 0) }),
   getData: <E extends Encoding = 'buffer'>(
     path: string,
     options?: { readonly encoding?: E | undefined },

@@ -30,6 +30,7 @@ import {
   argumentError,
   badArguments,
   checkBoolean,
+  checkDefined,
   checkOptions,
   checkPath,
   checkSignal,
@@ -110,6 +111,7 @@ function retentionOf(options: CreateOpOptions | undefined): Retention | undefine
   if (options === undefined) return undefined
   const { container, ttl, ephemeral, sequential } = options
   checkBoolean('container', container)
+  checkDefined(options, 'ttl')
   if (ttl !== undefined) {
     if (!Number.isInteger(ttl) || ttl < 1 || ttl > TTL_MS_MAX) {
       throw badArguments(

@@ -5,7 +5,7 @@
 import type { OperationResult } from '../../core/protocol/request.js'
 import type { AnySessionId } from '../../core/protocol/stat.js'
 import { badArguments } from './arguments.js'
-import { op } from './op.js'
+import { op, versionOf } from './op.js'
 import type { CreateOpOptions, Op } from './op.js'
 
 /** The options of a transaction's `commit`. */
@@ -46,23 +46,23 @@ export class Transaction<Id extends AnySessionId = number> {
    * Adds an operation that deletes a znode without children. The default version, −1, matches any
    * version.
    */
-  delete(path: string, version = -1): this {
-    return this.#add(op.delete(path, version))
+  delete(path: string, version?: number): this {
+    return this.#add(op.delete(path, versionOf(version, arguments.length > 1)))
   }
 
   /**
    * Adds an operation that replaces a znode's data. The default version, −1, matches any version.
    */
-  setData(path: string, data: string | Uint8Array, version = -1): this {
-    return this.#add(op.setData(path, data, version))
+  setData(path: string, data: string | Uint8Array, version?: number): this {
+    return this.#add(op.setData(path, data, versionOf(version, arguments.length > 2)))
   }
 
   /**
    * Adds a precondition: the transaction fails unless the znode exists, may be read and has that
    * version. The default version, −1, matches any version.
    */
-  check(path: string, version = -1): this {
-    return this.#add(op.check(path, version))
+  check(path: string, version?: number): this {
+    return this.#add(op.check(path, versionOf(version, arguments.length > 1)))
   }
 
   /**

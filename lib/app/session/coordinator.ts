@@ -19,6 +19,7 @@ import type { RequestOptions, WatchListener } from '../api/arguments.js'
 import type { Decoded, Encoding } from '../api/data.js'
 import { Deferred, attempt, handled, handledOnAbort, settled } from '../api/deferred.js'
 import type { Listeners } from '../api/listeners.js'
+import { versionOf } from '../api/op.js'
 import type { Op, ReadOp } from '../api/op.js'
 import { created, createdWithStat, nothing, resultsFrom, statFrom } from '../api/outcome.js'
 import type { Created } from '../api/outcome.js'
@@ -426,8 +427,9 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
    *   `/zookeeper` and its fixed children), `NO_NODE` (the parent is missing), `NO_AUTH` (no DELETE
    *   permission on the parent), `NO_NODE`, `BAD_VERSION`, `NOT_EMPTY`.
    */
-  delete(path: string, version = -1, options?: RequestOptions): Promise<void> {
-    return this.#submit(options, () => deleteBody(this.#namespace, path, version), nothing)
+  delete(path: string, version?: number, options?: RequestOptions): Promise<void> {
+    const expected = versionOf(version, arguments.length > 1)
+    return this.#submit(options, () => deleteBody(this.#namespace, path, expected), nothing)
   }
 
   /**
@@ -441,10 +443,11 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
    *   permission), `QUOTA_EXCEEDED`, `BAD_VERSION`.
    * @throws TypeError (`BAD_ARGUMENTS`, `DATA_TOO_LARGE`) if an argument is invalid.
    */
-  setData(path: string, data: Data, version = -1, options?: RequestOptions): Promise<Stat<Id>> {
+  setData(path: string, data: Data, version?: number, options?: RequestOptions): Promise<Stat<Id>> {
+    const expected = versionOf(version, arguments.length > 2)
     return this.#submit(
       options,
-      () => setDataBody(this.#namespace, path, data, version),
+      () => setDataBody(this.#namespace, path, data, expected),
       statFrom<Id>,
     )
   }
@@ -462,12 +465,13 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
   setACL(
     path: string,
     acl: readonly Acl[],
-    version = -1,
+    version?: number,
     options?: RequestOptions,
   ): Promise<Stat<Id>> {
+    const expected = versionOf(version, arguments.length > 2)
     return this.#submit(
       options,
-      () => setAclBody(this.#namespace, path, acl, version),
+      () => setAclBody(this.#namespace, path, acl, expected),
       statFrom<Id>,
     )
   }

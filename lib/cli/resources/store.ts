@@ -71,7 +71,7 @@ async function set(resource: Resource, key: string, value: unknown): Promise<voi
   const isNew = !store.has(key)
   // Unlike `set`, `update` keeps the key's expiry. The store's default `ttl` is an option of the
   // program, and is unknown here.
-  await store.update(key, () => value, { ttl })
+  await store.update(key, () => value, ttl === undefined ? {} : { ttl })
   output.result({ name, key, created: isNew }, () => `${isNew ? 'created' : 'changed'} 1 key\n`)
   if (isNew && text === undefined) output.note('without --ttl, a new key never expires')
 }

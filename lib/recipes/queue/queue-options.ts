@@ -2,6 +2,7 @@
 import {
   badArguments,
   checkBoolean,
+  checkDefined,
   checkDuration,
   checkFunction,
   checkInteger,
@@ -67,7 +68,7 @@ export interface PutOptions extends TimeoutOptions {
    *
    * @default 0
    */
-  readonly delay?: number | undefined
+  readonly delay?: number
   /**
    * An ordering key (FIFO group) of up to 1,024 characters. Items with the same key run one at a
    * time, in the order of their `put`, in all processes and through retries and crashes. `priority`
@@ -210,7 +211,7 @@ export interface PauseOptions extends TimeoutOptions {
    * process crashes. It may be up to 3,650 days, and a negative time counts as 0. It never shortens
    * another pause, and `resume` ends it early. By default the pause lasts until `resume`.
    */
-  readonly duration?: number | undefined
+  readonly duration?: number
 }
 
 /** The options of `list`. */
@@ -278,6 +279,7 @@ export function checkPut(
  */
 export function checkPause(options: PauseOptions | undefined): number {
   checkTimeoutOptions(options, { duration: true, signal: true, timeout: true })
+  checkDefined(options, 'duration')
   if (options?.duration === undefined || options.duration === Infinity) return Infinity
   const durationMs = delayOf({ delay: options.duration })
   checkDuration('duration', durationMs, 0, DELAY_MS_MAX)

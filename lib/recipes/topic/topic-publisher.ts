@@ -204,9 +204,9 @@ class Publisher {
       const ops = [op.setData(this.#path, KEPT_MARKER), op.create(kept, data, { acl })]
       return session.multi(ops, { signal })
     }
-    const ttl = subscribers?.hasTtl === false ? undefined : IDLE_MS
+    const expiry = subscribers?.hasTtl === false ? {} : { ttl: IDLE_MS }
     const stem = keptPath(this.#path)
-    const creating = session.create(stem, data, { sequential: true, ttl, acl, signal })
+    const creating = session.create(stem, data, { sequential: true, ...expiry, acl, signal })
     if (subscribers === undefined) return creating
     const onCreated = (path: string): void => {
       // The sequence number is unknown if the response was lost and the znode is gone.

@@ -31,15 +31,15 @@ export class OfSession implements Client {
     return this.#session.create(path, data, { ...flags, stat: true })
   }
 
-  delete(path: string, version?: number): Promise<void> {
+  delete(path: string, version = -1): Promise<void> {
     return this.#session.delete(path, version)
   }
 
-  setData(path: string, data: string, version?: number): Promise<Stat> {
+  setData(path: string, data: string, version = -1): Promise<Stat> {
     return this.#session.setData(path, data, version)
   }
 
-  setACL(path: string, acl: readonly Acl[], version?: number): Promise<Stat> {
+  setACL(path: string, acl: readonly Acl[], version = -1): Promise<Stat> {
     return this.#session.setACL(path, acl, version)
   }
 

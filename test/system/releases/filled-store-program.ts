@@ -13,7 +13,10 @@ const { join } = (await import(`${library}index.js`)) as typeof Library
 const { Store } = (await import(`${library}recipes/index.js`)) as typeof Recipes
 const zk = await join({ dir, resume: true, sessionTimeout: 120_000, maxStateBytes: 2 ** 31 })
 const { ttl, valueBytes, keysMax = Infinity, evict } = shape
-const store = new Store(zk, '/store', { ttl, ...(evict && { evict, maxKeys: 10 ** 8 }) })
+const store = new Store(zk, '/store', {
+  ...(ttl !== undefined && { ttl }),
+  ...(evict && { evict, maxKeys: 10 ** 8 }),
+})
 const set = (n: number): Promise<boolean> =>
   store.set(`k${n}`, valueBytes === 0 ? n : `${n}`.padEnd(valueBytes, '.'))
 const tell = (facts: object): number => writeSync(1, `${JSON.stringify(facts)}\n`)

@@ -6,6 +6,7 @@
  * The process that has put the item attempts that, and so does every process that consumes the
  * queue. The leader's clock decides whether an item is due.
  */
+import { checkDefined } from '../../../app/api/arguments.js'
 import { explain } from '../../../core/base/explanation.js'
 import { codeOf } from '../../../core/base/kind.js'
 import { SlotHeap } from '../../../core/base/slot-heap.js'
@@ -56,7 +57,9 @@ interface Delayed extends Slotted {
 }
 
 /** Returns the option `delay`, which may still be invalid. A time that has passed means now. */
-export function delayOf({ delay = 0 }: { readonly delay?: number | undefined }): number {
+export function delayOf(options: { readonly delay?: number }): number {
+  checkDefined(options, 'delay')
+  const { delay = 0 } = options
   return typeof delay === 'number' && delay < 0 ? 0 : delay
 }
 

@@ -36,7 +36,8 @@ export class RecordedQueue {
   }
 
   put(data: string, options: PutOptions, timeout?: number): Promise<unknown> {
-    const { isTemporary, id, ...others } = options
+    const { isTemporary, id, delay, ...rest } = options
+    const others = delay === undefined ? rest : { ...rest, delay }
     const queue = isTemporary === true ? this.#temporary : this.queue
     const put = (): Promise<unknown> => queue.put(data, { ...others, id, timeout })
     return this.#record({ name: 'put', data, options }, put)
@@ -87,7 +88,9 @@ export class RecordedQueue {
   }
 
   pause(duration: number | undefined): Promise<unknown> {
-    return this.#record({ name: 'pause', duration }, () => this.queue.pause({ duration }))
+    return this.#record({ name: 'pause', duration }, () =>
+      this.queue.pause(duration === undefined ? {} : { duration }),
+    )
   }
 
   /** @param state `undefined` calls `retryAll`, and a state calls `clear`. */

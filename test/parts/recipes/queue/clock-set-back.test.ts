@@ -24,7 +24,7 @@ inBoth('a second pause after a step back gives the longer of both durations', as
   for (const [firstMs, secondMs] of [
     [1000, 3000],
     [3000, 1000],
-  ]) {
+  ] as const) {
     await queue.pause({ duration: firstMs })
     stepServers(world, -YEAR_MS)
     await worker.pause({ duration: secondMs })

@@ -40,7 +40,11 @@ async function run(
 }
 
 async function replace(zk: ScriptedQueue, delay?: number): Promise<string[]> {
-  const item = checkPut('new', { id: 'a', delay }, { isTemporary: false, signal: undefined })
+  const item = checkPut(
+    'new',
+    { id: 'a', ...(delay !== undefined && { delay }) },
+    { isTemporary: false, signal: undefined },
+  )
   await replaceItem(zk.session, '/q', item)
   return (await zk.sentAfter()).flatMap((request) =>
     request.split(/, (?=check|create|delete|setData)/),

@@ -56,27 +56,28 @@ export class Workload {
     const [store, dice] = [this.#stores[consistency], this.#dice]
     const [kind, key, value] = [dice.pick(WRITES), dice.pick(KEYS), dice.integer(VALUE_MAX)]
     const ttl = dice.chance(0.2) ? 1 + dice.integer(dice.pick([30, 1000])) : undefined
+    const expiry = ttl === undefined ? {} : { ttl }
     const entry = dice.chance(0.3) ? this.#entries.get(key) : undefined
-    const [ifValue, ifVersion] = [entry?.value, entry?.version]
+    const [ifValue, guard] = [entry?.value, entry && { ifVersion: entry.version }]
     if (this.#history.isAmbiguous(this.#caller, { kind, key: kind === 'clear' ? ALL_KEYS : key }))
       return this.read(consistency)
     switch (kind) {
       case 'set':
         return dice.chance(0.2)
           ? this.#record({ kind, key, value, ttl, ifValue: null }, () =>
-              store.set(key, value, { ttl, ifAbsent: true }),
+              store.set(key, value, { ...expiry, ifAbsent: true }),
             )
           : this.#record({ kind, key, value, ttl, ifValue }, () =>
-              store.set(key, value, { ttl, ifVersion }),
+              store.set(key, value, { ...expiry, ...guard }),
             )
       case 'add':
-        return this.#record({ kind, key, value, ttl }, () => store.add(key, value, { ttl }))
+        return this.#record({ kind, key, value, ttl }, () => store.add(key, value, expiry))
       case 'update':
         return this.#update(consistency, key, ttl)
       case 'touch':
-        return this.#record({ kind, key, ttl }, () => store.touch(key, { ttl }))
+        return this.#record({ kind, key, ttl }, () => store.touch(key, { ttl: ttl ?? Infinity }))
       case 'delete':
-        return this.#record({ kind, key, ifValue }, () => store.delete(key, { ifVersion }))
+        return this.#record({ kind, key, ifValue }, () => store.delete(key, guard))
       case 'clear':
         return this.#record({ kind, key: ALL_KEYS }, () => store.clear())
     }
@@ -97,7 +98,11 @@ export class Workload {
       attempt = history.begin(caller, write, start)
       return value
     }
-    const stored = await this.#stores[consistency].update(key, change, { ttl })
+    const stored = await this.#stores[consistency].update(
+      key,
+      change,
+      ttl === undefined ? {} : { ttl },
+    )
     if (stored !== value) throw new Error(`update gave ${stored} instead of ${value}`)
     history.resolve(attempt!, true)
   }

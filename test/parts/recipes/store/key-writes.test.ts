@@ -107,7 +107,12 @@ test('in a full set, only evicting commands pass, with the number of keys that f
   const { zk, store, keys, multis } = await start(t)
   override(keys.copy.capacity, { keysThatFit: () => 3 })
   const cache = (maxKeys: number): Store => new Store(zk, '/s', { evict: true, maxKeys })
-  await Promise.all([cache(4).set('a', 1), cache(2).add('b'), store.set('c', 1), store.touch('c')])
+  await Promise.all([
+    cache(4).set('a', 1),
+    cache(2).add('b'),
+    store.set('c', 1),
+    store.touch('c', { ttl: Infinity }),
+  ])
   t.deepEqual(
     commandsOf(multis.pop()!).map((each) => 'keyLimit' in each && each.keyLimit.maxKeys),
     [3, 2, Infinity, false],
@@ -256,7 +261,7 @@ test('a read between two writes sees its own key as it was, with a version only 
     ])
     t.like(one, { value: 2, other: 4, size: 2 })
     t.deepEqual(all, [2, undefined, 1, [['k', 2]]])
-    t.is(await store.delete('k', { ifVersion: one.version }), isCurrent)
+    t.is(await store.delete('k', { ifVersion: one.version! }), isCurrent)
   }
 })
 

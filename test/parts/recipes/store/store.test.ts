@@ -29,7 +29,7 @@ test('bad arguments are refused, and write nothing', async (t) => {
     store.set('k'.repeat(1025), 1),
     store.set(1 as never, 1),
     store.set('k', undefined),
-    store.set('k', 1, { ttl: 0 }),
+    store.set('k', 1, { ttl: NaN }),
     store.set('k', 1, { ifAbsent: true, ifVersion: '1' }),
     store.set('k', 1, { ifVersion: 1 as never }),
     store.add('k', 0.5),
@@ -66,11 +66,35 @@ test('a conditional write succeeds for one of several processes', async (t) => {
   const created = await Promise.all(stores.map((store, n) => store.set('k', n, { ifAbsent: true })))
   t.is(created.filter(Boolean).length, 1)
   const store = new Store(sessions[0], '/s')
-  const ifVersion = store.entry('k')?.version
+  const ifVersion = store.entry('k')!.version
   const replaced = await Promise.all(stores.map((each, n) => each.set('k', n, { ifVersion })))
   t.is(replaced.filter(Boolean).length, 1)
   t.false(await store.delete('k', { ifVersion }))
   t.deepEqual(await Promise.all([store.delete('k'), store.delete('k')]), [true, false])
+})
+
+test('a ttl that has passed deletes the key, if the condition of the call holds', async (t) => {
+  const { sessions } = await scene(t)
+  const store = new Store<number>(sessions[0], '/s')
+  for (const key of ['set', 'touch', 'update', 'add', 'guarded']) await store.set(key, 1)
+  t.true(await store.set('set', 2, { ttl: -250 }))
+  t.true(await store.set('absent', 2, { ttl: 0 }))
+  t.true(await store.touch('touch', { ttl: 0 }))
+  t.is(await store.update('update', () => 2, { ttl: -1 }), 2)
+  t.is(await store.add('add', 1, { ttl: -1 }), 2)
+  t.false(await store.set('guarded', 2, { ttl: -1, ifAbsent: true }))
+  t.false(await store.set('guarded', 2, { ttl: -1, ifVersion: 'other' }))
+  t.deepEqual(Object.fromEntries(store), { add: 2, guarded: 1 })
+})
+
+test('touch takes an expiry away only with the ttl Infinity', async (t) => {
+  const { sessions } = await scene(t)
+  const store = new Store(sessions[0], '/s')
+  await store.set('k', 1, { ttl: HOUR })
+  t.is(await codeOf(store.touch('k')), 'BAD_ARGUMENTS')
+  t.true(store.entry('k')!.ttl <= HOUR)
+  await store.touch('k', { ttl: Infinity })
+  t.is(store.entry('k')?.ttl, Infinity)
 })
 
 test('set and touch renew the time to live, and add and update keep it', async (t) => {
