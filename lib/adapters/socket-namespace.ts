@@ -2,6 +2,7 @@
  * The cluster side of one socket.io namespace: sends the calls of its adapter to the other servers,
  * and applies their calls to the local clients. socket-servers.ts carries the messages.
  */
+import timers from 'node:timers'
 import type { Namespace } from 'socket.io'
 import type { Adapter, BroadcastOptions } from 'socket.io-adapter'
 import { TYPE } from './packet-text.js'
@@ -101,13 +102,14 @@ export class SharedNamespace implements Receiver {
       case TYPE.broadcast:
         if (requestId === undefined)
           return builtIn.broadcast.call(adapter, data.packet, optionsOf(data))
-        return builtIn.broadcastWithAck.call(
+        builtIn.broadcastWithAck.call(
           adapter,
           data.packet,
           optionsOf(data),
           (clientCount) => answer(TYPE.clientCount, { clientCount }),
           (packet: unknown) => answer(TYPE.clientAck, { packet }),
         )
+        return this.#dropAcksAfter(data.packet.id, data.opts.flags?.timeout)
       case TYPE.join:
         return builtIn.addSockets.call(adapter, optionsOf(data), data.rooms)
       case TYPE.leave:
@@ -141,6 +143,15 @@ export class SharedNamespace implements Receiver {
     // socket.io recovers a connection if it finds the client's last packet in this list, which has
     // a gap now.
     if ('packets' in this.#adapter) this.#adapter.packets = []
+  }
+
+  /** At a broadcast's timeout, socket.io drops the pending acknowledgements only at the sender. */
+  #dropAcksAfter(packetId: number, timeoutMs: number | undefined): void {
+    const drop = (): void => {
+      for (const socket of this.#namespace.sockets.values())
+        (socket as Foreign).acks.delete(packetId)
+    }
+    timers.setTimeout(drop, timeoutMs).unref()
   }
 
   #message(type: Message['type'], data: object, opts?: BroadcastOptions): Message {

@@ -115,6 +115,16 @@ test('bytes, strings and dates arrive from another server as from the own one', 
   t.like(other, { texts: value.texts, bytes: [Buffer.of(0, 255), Buffer.of(2, 3)] })
 })
 
+test('a broadcast that has timed out leaves no acknowledgement at another server', async (t) => {
+  const [a, b] = await start(t)
+  const client = await b.client()
+  const heard = next(client, 'unanswered')
+  await t.throwsAsync(a.io.timeout(50).emitWithAck('unanswered'))
+  await heard
+  const acks: Map<number, unknown> = Reflect.get(b.io.sockets.sockets.get(client.id!)!, 'acks')
+  await eventually('no pending acknowledgement', () => acks.size === 0)
+})
+
 test('a broadcast reaches only its room and namespace, once and in order', async (t) => {
   const [a, b] = await start(t)
   const clients = [await b.client(), await b.client(), await b.client('/admin')]
