@@ -56,7 +56,6 @@ async function serve(logins: LoginStore, hits: HitStore): Promise<number> {
   }
   app.use(session({ store: logins, secret: 'a', resave: false, saveUninitialized: false, cookie }))
   app.get('/page', page)
-  // No hit is refused, because a refusal would be answered from memory.
   const limit = Number.MAX_SAFE_INTEGER
   app.get('/limited', rateLimit({ store: hits, limit, keyGenerator: (got) => got.sessionID }), page)
   app.get('/login', (request, response) => {

@@ -14,7 +14,7 @@ export type RateLimitStoreOptions = HitsOptions & ConsistencyOptions
 
 /** The state of one client's current window, as express-rate-limit expects it. */
 export interface ClientHits {
-  /** The number of hits in the window. It stops growing while hits are refused from memory. */
+  /** The number of hits in the window, including refused ones. */
   totalHits: number
   /** When the window ends, and the count restarts. */
   resetTime: Date
@@ -24,15 +24,6 @@ export interface ClientHits {
 interface Settings {
   /** The length of a window in ms. */
   readonly windowMs: number
-  /**
-   * The hits that are allowed in a window. If it is a number, further hits can be refused from
-   * memory, without a write.
-   */
-  readonly limit?: unknown
-  /** If `true`, the library takes back the hits of failed requests, so every hit is written. */
-  readonly skipFailedRequests?: boolean
-  /** If `true`, the library takes back the hits of successful requests, so every hit is written. */
-  readonly skipSuccessfulRequests?: boolean
 }
 
 /**
@@ -40,10 +31,8 @@ interface Settings {
  * rate-limit-redis. Pass it as the option `store`. Each call of `rateLimit` needs its own object,
  * with its own path.
  *
- * A key's fixed window starts with its first hit, and keys may have any length. A key that has
- * reached its limit is refused from memory, so a flood costs no writes, and `used` stops growing:
- * at `limit + 1`, or higher after concurrent hits. That does not apply if `limit` is a function, or
- * with `skipFailedRequests` or `skipSuccessfulRequests`.
+ * A key's fixed window starts with its first hit, and keys may have any length. Every hit is
+ * counted, also above the limit, so the store serves express-slow-down too.
  *
  * @example
  * ```ts
@@ -65,7 +54,6 @@ export class RateLimitStore {
   readonly prefix: string
   readonly #hits: Hits
   #windowMs = 60_000
-  #ceiling = Infinity
 
   /**
    * Creates the store. It can be used at once.
@@ -86,12 +74,8 @@ export class RateLimitStore {
    * Receives the options of `rateLimit`. express-rate-limit calls it once, when the middleware is
    * created.
    */
-  init({ windowMs, limit, skipFailedRequests, skipSuccessfulRequests }: Settings): void {
+  init({ windowMs }: Settings): void {
     this.#windowMs = windowMs
-    // With these options the library may take back a refused hit, so that hit must have been
-    // counted.
-    const takesBack = skipFailedRequests === true || skipSuccessfulRequests === true
-    this.#ceiling = typeof limit === 'number' && !takesBack ? limit : Infinity
   }
 
   /**
@@ -99,7 +83,7 @@ export class RateLimitStore {
    * starts the window.
    */
   async increment(key: string): Promise<ClientHits> {
-    return hitsOf(await this.#hits.add(key, this.#windowMs, this.#ceiling))
+    return hitsOf(await this.#hits.add(key, this.#windowMs))
   }
 
   /** Takes back one hit of a key. For a key without hits it does nothing, and starts no window. */
@@ -116,15 +100,12 @@ export class RateLimitStore {
     return window && hitsOf(window)
   }
 
-  /**
-   * Deletes a key's count. That holds for the next hit in this process, but other processes may
-   * refuse the key for a few ms longer.
-   */
+  /** Deletes a key's count. */
   resetKey(key: string): Promise<void> {
     return this.#hits.reset(key)
   }
 
-  /** Deletes the counts of all keys. Other processes may refuse a key for a few ms longer. */
+  /** Deletes the counts of all keys. */
   resetAll(): Promise<void> {
     return this.#hits.resetAll()
   }

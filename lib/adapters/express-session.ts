@@ -97,6 +97,9 @@ const PENDING_LOGOUTS_MAX = 10_000
  * still has the login saves nothing, and gets no error. As with any store, call `req.session.save`
  * before a redirect.
  *
+ * `get`, `set`, `touch`, `destroy`, `all`, `length` and `clear` take a callback, and return a
+ * promise without one.
+ *
  * Importing this module throws ZooKeeperError `INSTALLATION` if express-session is not installed.
  *
  * A request that changes only its cookie extends the expiry and stores nothing else, so call
@@ -145,10 +148,13 @@ export class SessionStore extends Base {
   }
 
   /**
-   * Calls back with a copy of the login, or with `null` if the id is unknown or has expired. It
+   * Resolves with a copy of the login, or with `null` if the id is unknown or has expired. It
    * sees all earlier writes of all processes, unless the option `consistency` is `'local'`.
    */
-  get(id: string, callback: Callback<Foreign>): void {
+  get(id: string): Promise<Foreign>
+  /** The same, with a callback. */
+  get(id: string, callback: Callback<Foreign>): void
+  get(id: string, callback?: Callback<Foreign>): Promise<Foreign> | void {
     const read = (store: Store<Login>): Login | null => this.#read(store, id)
     // An earlier save may need a second write, which `Store.read` would not show.
     const saving = this.#isLocal ? undefined : this.#saves.get(id)?.done
@@ -158,7 +164,7 @@ export class SessionStore extends Base {
         : this.#backend.runFresh(({ store }) =>
             Promise.allSettled([saving]).then(() => read(store)),
           )
-    callBack(reading, callback)
+    return callback ? callBack(reading, callback) : reading
   }
 
   /**
@@ -168,14 +174,17 @@ export class SessionStore extends Base {
    * An object that came from `get` or `load` is saved only while its login still exists. To create
    * the login again, pass a copy.
    */
-  set(id: string, login: Login, callback?: Callback): void {
+  set(id: string, login: Login): Promise<void>
+  /** The same, with a callback. */
+  set(id: string, login: Login, callback?: Callback): void
+  set(id: string, login: Login, callback?: Callback): Promise<void> | void {
     // The copy is taken now, because the request goes on changing its object.
     const saving = attempt(() => {
       const [copy, ttlMs] = [new JsonText(login), this.#ttlOf(login)]
       if (ttlMs > 0) return this.#save(id, login, copy, storeTtlOf(ttlMs))
       return this.#backend.run(async ({ store }) => void (await store.delete(id)))
     })
-    callBack(saving, callback)
+    return answerWrite(saving, callback)
   }
 
   /**
@@ -194,47 +203,62 @@ export class SessionStore extends Base {
    * a concurrent request. It writes only if the expiry moves by 1 % of the lifetime, or by a
    * minute. So an idle login may expire that much earlier than its cookie.
    */
-  touch(id: string, login: Login, callback?: Callback): void {
+  touch(id: string, login: Login): Promise<void>
+  /** The same, with a callback. */
+  touch(id: string, login: Login, callback?: Callback): void
+  touch(id: string, login: Login, callback?: Callback): Promise<void> | void {
     const touching = this.#backend.run(async ({ store }) => {
       const ttl = storeTtlOf(this.#ttlOf(login))
       const movedMs = Math.abs(ttl - (store.entry(id)?.ttl ?? 0))
       if (movedMs >= Math.min(ttl * TOUCH_SHARE, TOUCH_MS)) await store.touch(id, { ttl })
     })
-    callBack(touching, callback)
+    return answerWrite(touching, callback)
   }
 
   /**
-   * Deletes a login, for all processes. During an outage the callback gets the error, and the
+   * Deletes a login, for all processes. During an outage the call fails, and the
    * deletion is retried when the outage ends. That also deletes a login with the same id that
    * another process has created meanwhile.
    */
-  destroy(id: string, callback?: Callback): void {
+  destroy(id: string): Promise<void>
+  /** The same, with a callback. */
+  destroy(id: string, callback?: Callback): void
+  destroy(id: string, callback?: Callback): Promise<void> | void {
     const deleting = this.#backend.run(async ({ store }) => void (await store.delete(id)))
     const creation = this.#saves.get(id)?.creation
     // Few programs check the error of a logout, so the store retries the deletion itself.
     deleting.catch((error: unknown) =>
       isLostInOutage(error) ? this.#destroyLater(id, creation) : undefined,
     )
-    callBack(deleting, callback)
+    return answerWrite(deleting, callback)
   }
 
-  /** Calls back with an object that has all logins by their ids. */
-  all(callback: Callback<Record<string, Foreign>>): void {
+  /** Resolves with an array of all logins. Each has its id in the field `id`. */
+  all(): Promise<Foreign[]>
+  /** The same, with a callback. */
+  all(callback: Callback<Foreign[]>): void
+  all(callback?: Callback<Foreign[]>): Promise<Foreign[]> | void {
     const reading = this.#backend.runRead((reader) => reader.read(undefined, allLoginsOf))
-    callBack(reading, callback)
+    return callback ? callBack(reading, callback) : reading
   }
 
-  /** Calls back with the number of logins that have not expired. */
-  length(callback: Callback<number>): void {
+  /** Resolves with the number of logins that have not expired. */
+  length(): Promise<number>
+  /** The same, with a callback. */
+  length(callback: Callback<number>): void
+  length(callback?: Callback<number>): Promise<number> | void {
     // With `Store.read`, a concurrent write would cost a copy of all rows.
     const counting = this.#backend.runRead(async (reader) => (await reader.ready()).size)
-    callBack(counting, callback)
+    return callback ? callBack(counting, callback) : counting
   }
 
   /** Deletes all logins, which logs out every user. */
-  clear(callback?: Callback): void {
+  clear(): Promise<void>
+  /** The same, with a callback. */
+  clear(callback?: Callback): void
+  clear(callback?: Callback): Promise<void> | void {
     const clearing = this.#backend.run(({ store }) => store.clear())
-    callBack(clearing, callback)
+    return answerWrite(clearing, callback)
   }
 
   /**
@@ -320,9 +344,20 @@ async function replace(store: Store<Login>, id: string, save: Save): Promise<voi
   await tryOnce()
 }
 
-function allLoginsOf(store: Store<Login>): Record<string, Foreign> {
-  const entries = Array.from(store.keys(), (id) => [id, loginOf(store.entry(id))] as const)
-  return Object.fromEntries(entries.filter(([, login]) => login !== null))
+/**
+ * Without a callback, a failure also causes a warning and is no unhandled rejection, because
+ * `req.session.destroy()` drops the promise.
+ */
+function answerWrite(writing: Promise<void>, callback: Callback | undefined): Promise<void> | void {
+  callBack(writing, callback)
+  return callback ? undefined : writing
+}
+
+function allLoginsOf(store: Store<Login>): Foreign[] {
+  return [...store.keys()].flatMap((id) => {
+    const login = loginOf(store.entry(id))
+    return login === null ? [] : [{ ...login, id }]
+  })
 }
 
 /** Returns a copy that the request may change. */

@@ -52,7 +52,6 @@ export interface FastifyStore {
 interface Settings {
   readonly max?: unknown
   readonly timeWindow?: unknown
-  readonly ban?: number
   readonly continueExceeding?: boolean
   readonly exponentialBackoff?: boolean
   readonly routeInfo?: {
@@ -66,17 +65,11 @@ class RouteStore implements FastifyStore {
   readonly #hits: Hits
   readonly #settings: Settings
   readonly #prefix: string
-  /**
-   * True if a refused hit can matter later: a refund may take it back, or the next request may have
-   * a greater maximum.
-   */
-  #countsAll: boolean
 
   constructor(hits: Hits, settings: Settings) {
     this.#hits = hits
     this.#settings = settings
     this.#prefix = JSON.stringify(nameOf(settings))
-    this.#countsAll = typeof settings.max === 'function'
   }
 
   incr(key: string, callback: Callback, timeWindow: number, max: number): void {
@@ -88,7 +81,6 @@ class RouteStore implements FastifyStore {
   }
 
   decr(key: string, callback: Callback): void {
-    this.#countsAll = true
     callBack(this.#hits.subtract(this.#prefix + key).then(countOf), callback)
   }
 
@@ -97,11 +89,9 @@ class RouteStore implements FastifyStore {
   }
 
   async #add(key: string, windowMs: number, max: number): Promise<Window> {
-    const { ban = -1, continueExceeding = false, exponentialBackoff = false } = this.#settings
+    const { continueExceeding = false, exponentialBackoff = false } = this.#settings
     const prolongs = continueExceeding || exponentialBackoff
-    // The first banned hit is written, so that `read` shows the ban.
-    const ceiling = prolongs || this.#countsAll ? Infinity : max + ban + 1
-    const window = await this.#hits.add(key, windowMs, ceiling)
+    const window = await this.#hits.add(key, windowMs)
     const { count } = window
     if (!prolongs || count <= max) return window
     const factor = continueExceeding ? 1 : 2 ** (count - max - 1)
@@ -125,16 +115,12 @@ class RouteStore implements FastifyStore {
  * `increment: false` and `refund: true` work too. The store differs from the plugin's own in these
  * ways:
  *
- * - A hit that is refused from memory is not counted, so a refund can free a place that the
- *   plugin's store would not free.
  * - With `exponentialBackoff`, the longer window lasts as long as `retry-after` says. The plugin's
  *   store ends it after `timeWindow`.
  * - If `timeWindow` is a function, the first hit decides the length of its window.
  * - When limits without a route are compared, all functions count as equal.
  *
- * A refused or banned key normally causes no writes. With `continueExceeding` or
- * `exponentialBackoff`, each refused hit costs two. Otherwise it costs one if `max` is a function,
- * or once the process has made a refund for that limit.
+ * A hit costs a write. With `continueExceeding` or `exponentialBackoff`, a refused hit costs two.
  *
  * @param session The result of `open`, a session that was opened with `resume: true`, or a promise
  *   of either.

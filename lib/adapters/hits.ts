@@ -79,7 +79,7 @@ export class Hits {
    * @param ceiling From this count on, further hits make no difference to the caller. So they are
    *   answered from memory, and not written.
    */
-  add(key: string, windowMs: number, ceiling: number): Promise<Window> {
+  add(key: string, windowMs: number, ceiling: number = Infinity): Promise<Window> {
     return this.#backend.run((opened) => {
       const storedKey = storedKeyOf(key)
       const add = (): Promise<Window> => this.#add(opened, storedKey, windowMs, ceiling)

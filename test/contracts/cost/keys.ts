@@ -143,7 +143,7 @@ export async function logins({ zk, other, names, fill, one, all }: Bench): Promi
 
 function hitsOf(session: Coordinator, path: string): RateLimitStore {
   const store = new RateLimitStore(session, path)
-  store.init({ windowMs: HOUR_MS, limit: RATE.limit })
+  store.init({ windowMs: HOUR_MS })
   return store
 }
 

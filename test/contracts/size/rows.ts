@@ -336,10 +336,7 @@ function loginRow(entryOf: (text: string) => { id: string; name: string }): Size
     verify: async ({ zk, path }, text) => {
       const [store, { id, name }] = [new SessionStore(zk, path), entryOf(text)]
       same((await called<{ name: string }>((done) => store.get(id, done))).name, name)
-      same(
-        (await called<Record<string, { name: string }>>((done) => store.all(done)))[id]?.name,
-        name,
-      )
+      same((await store.all()).find((login) => login.id === id)?.name, name)
     },
   }
 }
@@ -404,7 +401,7 @@ function pathRow(use: (zk: Coordinator, path: string) => Promise<unknown>, later
 
 function hitsOf({ zk, path }: Place): RateLimitStore {
   const store = new RateLimitStore(zk, path)
-  store.init({ windowMs: HOUR_MS, limit: RATE.limit })
+  store.init({ windowMs: HOUR_MS })
   return store
 }
 

@@ -45,12 +45,12 @@ test('a throttler blocks the first hit beyond its limit, also if the limit then 
   t.like(await store.increment('k', 9900, 1, 1, 'a'), { totalHits: 1, isBlocked: false })
 })
 
-test('each option of a Fastify route decides what refused hits count, and routes count apart', async (t) => {
+test('a Fastify route counts refused hits with each option, and routes count apart', async (t) => {
   const ensemble = await world(t, { size: 1 })
   const root = new (createStore(await ensemble.join(1, { resume: true }), '/hits'))({})
   const rows: [object, string][] = [
-    [{}, '1 10,2 10,2 10,2 10,2 10'],
-    [{ ban: 1 }, '1 10,2 10,3 10,4 10,4 10'],
+    [{}, '1 10,2 10,3 10,4 10,5 10'],
+    [{ ban: 1 }, '1 10,2 10,3 10,4 10,5 10'],
     [{ max: () => 1 }, '1 10,2 10,3 10,4 10,5 10'],
     [{ continueExceeding: true }, '1 10,2 10,3 10,4 10,5 10'],
     [{ exponentialBackoff: true }, '1 10,2 10,3 20,4 40,5 80'],
@@ -68,22 +68,12 @@ test('each option of a Fastify route decides what refused hits count, and routes
   t.deepEqual(await Promise.all([root, ...limits].map(hit)), ['1 10', '1 10', '1 10', '2 10'])
 })
 
-test('express-rate-limit gets every refused hit counted if it may take one back', async (t) => {
+test('a decrement after a reset starts no window of express-rate-limit', async (t) => {
   const ensemble = await world(t, { size: 1 })
   const store = new RateLimitStore(await ensemble.join(1, { resume: true }), '/hits')
   t.like(store, { localKeys: false, prefix: '/hits/' })
-  const rows = [
-    [{}, 2],
-    [{ limit: () => 1 }, 3],
-    [{ skipFailedRequests: true }, 3],
-    [{ skipSuccessfulRequests: true }, 3],
-  ] as const
-  for (const [settings, totalHits] of rows) {
-    store.init({ windowMs: 60_000, limit: 1, ...settings })
-    for (let count = 0; count < 2; count++) await store.increment('k')
-    t.like(await store.increment('k'), { totalHits })
-    await store.resetKey('k')
-    await store.decrement('k')
-    t.is(await store.get('k'), undefined)
-  }
+  await store.increment('k')
+  await store.resetKey('k')
+  await store.decrement('k')
+  t.is(await store.get('k'), undefined)
 })

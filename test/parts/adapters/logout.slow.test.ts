@@ -143,7 +143,10 @@ test('a program can create a login from its own object, and copy one to another 
   await call(near, 'set', 'copy', read)
   await call(other, 'set', 'id', read)
   await call(near.createSession({ sessionID: 'made', sessionStore: near }, own), 'save')
-  t.deepEqual(Object.keys(await call(near, 'all')), ['id', 'copy', 'made'])
+  t.deepEqual(
+    (await near.all()).map(({ id }) => id),
+    ['id', 'copy', 'made'],
+  )
   t.is(await valueIn(other), 'own')
 })
 
@@ -174,7 +177,7 @@ test('a logout that times out takes effect after the outage', async (t) => {
 test('the objects from `all` restore their logins after `clear`', async (t) => {
   const { near } = await start(t)
   await save(newLogin(near), 1)
-  const { id: login } = await call(near, 'all')
+  const [login] = await near.all()
   await call(near, 'clear')
   await call(near, 'set', 'id', login)
   t.is(await valueIn(near), 1)

@@ -6,6 +6,7 @@ import { promisify } from 'node:util'
 import fastifyRateLimit from '@fastify/rate-limit'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
+import { rateLimit as expressRateLimit } from 'express-rate-limit'
 import { fastify } from 'fastify'
 import { Keyv } from 'keyv'
 import { RateLimitStore } from '../../../lib/adapters/express-rate-limit.js'
@@ -124,12 +125,29 @@ test('a login ends with its cookie or its ttl, and touches prolong it', async (t
   t.is(await logins.length(), 3)
   await logins.touch('touched', loginFor(HOUR_MS))
   await world.advance(101_000)
-  t.deepEqual(Object.keys((await logins.all()) ?? {}), ['touched'])
+  t.deepEqual(
+    (await logins.all())?.map(({ id }) => id),
+    ['touched'],
+  )
   // A save of what was read must keep the time that the touch has added.
   const { cookie } = await logins.get('touched')
   t.true(Date.parse(cookie.expires) - Date.now() > HOUR_MS / 2)
   await logins.clear()
   t.is(await logins.length(), 0)
+})
+
+test('without a callback, each call of the session store returns a promise', async (t) => {
+  const store = new SessionStore((await start(t))[0], '/logins', { maxKeys: 2 })
+  for (const id of ['a', 'b']) await store.set(id, { cookie: {} })
+  await t.throwsAsync(store.set('c', {}), { code: 'QUOTA_EXCEEDED' })
+  await store.touch('a', {})
+  await store.destroy('b')
+  t.deepEqual(
+    [await store.get('a'), await store.length(), await store.all()],
+    [{ cookie: {} }, 1, [{ cookie: {}, id: 'a' }]],
+  )
+  await store.clear()
+  t.deepEqual([await store.get('a'), await store.all()], [null, []])
 })
 
 test('a touch undoes neither a concurrent change nor a logout', async (t) => {
@@ -169,14 +187,12 @@ test('Keyv keeps namespaces apart without prefixes, and its keys expire in the s
   t.false(await keyvOf(b, 'x:a').has('b'))
 })
 
-test('a flood over the limit costs no write, and the next window is free', async (t) => {
+test('hits above the limit are counted, and the next window is free', async (t) => {
   const [a, , world] = await start(t)
   const store = new RateLimitStore(a, '/limits')
-  store.init({ windowMs: 60_000, limit: 2 })
+  expressRateLimit({ store, windowMs: 60_000, limit: 2, validate: false })
   const hit = async (): Promise<number> => (await store.increment('key')).totalHits
-  t.deepEqual([await hit(), await hit()], [1, 2])
-  const flood = async (): Promise<unknown> => t.deepEqual([await hit(), await hit()], [3, 3])
-  t.is(await writesOf(a, flood), 0)
+  t.deepEqual([await hit(), await hit(), await hit(), await hit()], [1, 2, 3, 4])
   await world.advance(60_000)
   t.is(await hit(), 1)
 })
@@ -184,7 +200,7 @@ test('a flood over the limit costs no write, and the next window is free', async
 test('hits that are taken back were counted, and a count never stays below zero', async (t) => {
   const [a, b] = await start(t)
   const [one, other] = [new RateLimitStore(a, '/limits'), new RateLimitStore(b, '/limits')]
-  one.init({ windowMs: HOUR_MS, limit: 1, skipFailedRequests: true })
+  one.init({ windowMs: HOUR_MS })
   await one.increment('key')
   for (let refused = 0; refused < 3; refused += 1) {
     t.is((await one.increment('key')).totalHits, 2)
@@ -271,7 +287,7 @@ test('Keyv writes many keys and deletes one, and a rate limiter forgets all keys
   t.deepEqual([await near.delete('x'), await near.delete('x')], [true, false])
   t.deepEqual(await far.getMany(['x', 'y']), [undefined, 2])
   const limits = new RateLimitStore(a, '/limits')
-  limits.init({ windowMs: HOUR_MS, limit: 5 })
+  limits.init({ windowMs: HOUR_MS })
   await limits.increment('key')
   await limits.resetAll()
   t.is((await limits.increment('key')).totalHits, 1)

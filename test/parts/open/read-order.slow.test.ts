@@ -31,7 +31,7 @@ function adaptersOf(shared: Shared, consistency: StoreConsistency | undefined) {
       Promise.all(
         [
           promisify(logins.get.bind(logins))('k').then((login) => login?.value),
-          promisify(logins.all.bind(logins))().then((all) => all?.['k']?.value),
+          logins.all().then((all) => all[0]?.value),
           cache.get('k'),
           hits.get('k').then((window) => window?.totalHits),
         ].map((reading) => reading.catch((error: Error) => error.name)),

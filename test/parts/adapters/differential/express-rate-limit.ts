@@ -68,9 +68,6 @@ export const EXPRESS_RATE_LIMIT: Library<Settings, Call> = {
       handler: (_, response, next) => ((response.statusCode = 429), next()),
       validate: { creationStack: false, limit: false },
     })
-    // Intended: with a fixed limit, a refused hit is not counted.
-    const takesBack = settings.skipFailedRequests || settings.skipSuccessfulRequests
-    const ceiling = takesBack ? Infinity : (settings.limit ?? Infinity)
     const leftOf = (date: Date): number => unitsOf(date.getTime() - Date.now(), unitMs)
     const hit = async (key: string, { limit, status }: Hit): Promise<Foreign> => {
       const [request, response] = exchange()
@@ -84,19 +81,14 @@ export const EXPRESS_RATE_LIMIT: Library<Settings, Call> = {
       if (method === 'resetAll') return void store.resetAll()
       if (method === 'getKey') {
         const known = await limiter.getKey(key)
-        return known && [Math.min(known.totalHits, ceiling), leftOf(known.resetTime)]
+        return known && [known.totalHits, leftOf(known.resetTime)]
       }
       const responses = await Promise.all(hits.map((each) => hit(key, each)))
       for (const response of responses) response.emit('finish')
       // The library takes hits back now.
       await new Promise((resolve) => process.nextTick(resolve))
       return responses.map(({ statusCode, req: { rateLimit: info } }) => {
-        return [
-          statusCode,
-          Math.min(info.used, ceiling + 1),
-          info.remaining,
-          leftOf(info.resetTime),
-        ]
+        return [statusCode, info.used, info.remaining, leftOf(info.resetTime)]
       })
     }
   },

@@ -136,8 +136,12 @@ export const EXPRESS_SESSION: Library<Settings, Call> = {
     return async (call) => {
       nextId = call.fresh
       switch (call.method) {
-        case 'all':
-          return Object.entries(await invoke(store, 'all')).map(([id, each]) => [id, shown(each)])
+        case 'all': {
+          const all = await invoke(store, 'all')
+          // Intended: an array with ids, as connect-redis has it.
+          if (Array.isArray(all)) return all.map(({ id, ...each }) => [id, shown(each)])
+          return Object.entries(all).map(([id, each]) => [id, shown(each)])
+        }
         case 'get':
           return shown(await invoke(store, 'get', call.id))
         case 'remove':

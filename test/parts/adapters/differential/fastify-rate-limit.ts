@@ -66,14 +66,10 @@ export const FASTIFY_RATE_LIMIT: Library<Settings, Call> = {
       const count = method.endsWith('refund') ? 1 : random.pick([1, 1, 2])
       return { worker, call: { key: random.pick(KEYS), max: random.range(1, 4), count, method } }
     }
-    // Intended: a process counts refused hits only after its first refund.
-    const first = Array.from({ length: plan.workers }, (_, worker) => {
-      return stepOf(worker, 'GET one/refunded/refund')
-    })
     const steps = stepsOf(random, { ...plan, mayWait }, (worker) => [
       stepOf(worker, random.pick(METHODS)),
     ])
-    return { settings, steps: [...first, ...steps] }
+    return { settings, steps }
   },
 
   async open(settings, unitMs, target) {
