@@ -21,7 +21,7 @@ const UTC = /^(?:z|utc|gmt)$/
 /** A zone's name may follow, as in `+0800 CST` and `GMT+0200 (Central European Summer Time)`. */
 const OFFSET = /^(?:utc|gmt)? ?([+-])([01]?\d)(?::?([0-5]\d))?(?: [a-z]{2,4}t| utc| ?\([^()]*\))?$/
 
-export interface ParsedDate {
+interface ParsedDate {
   /** The date as `YYYY-MM-DDTHH:mm:ss`, followed by `Z` or `±HH:mm` if it has a zone. */
   readonly iso: string
   readonly hasWrongWeekday: boolean
@@ -35,6 +35,15 @@ export function parseDate(text: string): ParsedDate | undefined {
   if (day === undefined || time === undefined || zone === undefined) return undefined
   const weekday = WEEKDAYS[dateOf(day).getUTCDay()]!
   return { iso: `${day}T${time}${zone}`, hasWrongWeekday: !weekday.startsWith(parts[1] ?? '') }
+}
+
+/** Says why a date is refused, and what to write; `undefined` if it has exactly one meaning. */
+export function problemOfDate(text: string): string | undefined {
+  const parsed = parseDate(text)
+  if (parsed === undefined)
+    return "the date does not exist or has no supported form. Write the year, month and day, as in '2099-06-30 21:05'. For a zone, add its offset, as in '2099-06-30 21:05 +08:00', or pass the option 'timeZone'"
+  if (!parsed.hasWrongWeekday) return undefined
+  return `the date has the wrong weekday. Correct the day, or write '${parsed.iso}'`
 }
 
 function dayOf(text: string): string | undefined {

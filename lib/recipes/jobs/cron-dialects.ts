@@ -1,7 +1,7 @@
 /**
  * Translates cron expressions that people copy from other schedulers (Kubernetes, Quartz, Spring,
- * node-cron and AWS) into the syntax of croner, the parser that `schedule` uses. Refuses or warns
- * of forms that are ambiguous.
+ * node-cron and AWS) into the syntax of croner, the parser that `schedule` uses. Recognizes the
+ * forms that these schedulers interpret differently.
  */
 import { describe } from '../../app/api/arguments.js'
 import { dateOf } from '../common/date.js'
@@ -15,6 +15,12 @@ const FULL_NAME =
   /\b(january|february|march|april|june|july|august|september|october|november|december|(sun|mon|tues|wednes|thurs|fri|satur)day)\b/gi
 /** A step whose start is one value or is missing: `0/15`, `JAN/3`, `/5`. */
 const OPEN_STEP = /(?<=^|,)(\d*|[a-z]{3})\/(\d+)(?=,|$)/gi
+/** The weekdays 1 to 7 of Quartz and AWS. */
+const QUARTZ_WEEKDAYS = ['SUN', 'MON', 'TUE', 'WED', 'THU', 'FRI', 'SAT']
+/** A number that stands for a weekday, unlike those after `#` and `/`. */
+const WEEKDAY_NUMBER = /(?<=^|[,-])\d+/g
+/** The start of a step over a whole field. */
+const WHOLE_STEP = /^\*?\//
 /** The names that `Date.parse` knows. croner would take such a date for a local one. */
 const ZONE_NAME = /(?<![a-z])(GMT|UTC?|[ECMP][SD]T|Z)(?![a-z])/i
 
@@ -52,23 +58,54 @@ function translateField(field: string, end: number | undefined): string {
 }
 
 /**
- * Returns a warning if a valid expression seems to come from a scheduler that interprets it
- * differently.
+ * Says why an expression is refused, and what to write for each of its meanings; `undefined` if no
+ * other scheduler would run it at other times.
  */
-export function warningFor(expression: string): string | undefined {
+export function problemOfDialect(expression: string): string | undefined {
   const fields = expression.split(/\s+/)
-  if (fields.length < 6) return undefined
-  const [, , hours, days, months, weekdays = ''] = fields
-  const subject = `cron expression ${describe(expression)}`
-  // Quartz and AWS demand a `?` for the days or the weekdays. In AWS, these fields come one place
-  // earlier.
-  if (fields.length === 6 && (hours === '?' || months === '?')) {
-    return `${subject} has six fields, so the first is taken for the seconds. If the last is the year, as in AWS, leave it out. Otherwise write * for ?`
-  }
-  if (days === '?' && /(^|[,-])\d/.test(weekdays)) {
-    return `${subject} has a number for a weekday. Here 1 is Monday, as in cron and Spring. In Quartz 1 is Sunday. Write names, such as MON-FRI`
-  }
-  return undefined
+  if (fields.length < 5 || fields.length > 7) return undefined
+  return problemOfAws(fields) ?? problemOfQuartz(fields) ?? problemOfDays(fields)
+}
+
+/** AWS has no seconds, ends with the year, and demands a `?` for the days or the weekdays. */
+function problemOfAws(fields: readonly string[]): string | undefined {
+  if (fields.length !== 6 || (fields[2] !== '?' && fields[4] !== '?')) return undefined
+  const named = fields.with(4, withQuartzNames(fields[4]!))
+  const form = fields[5] === '*' ? named.slice(0, 5) : ['0', ...named]
+  return `the first of six fields is the seconds, but in AWS it is the minutes. For the times of AWS, write ${quoted(form)}. Otherwise write * for ?`
+}
+
+/** Quartz demands a `?` for the days if there are weekdays. It has no weekday 0. */
+function problemOfQuartz(fields: readonly string[]): string | undefined {
+  if (fields.length === 5 || fields[3] !== '?') return undefined
+  const numbers = fields[5]!.match(WEEKDAY_NUMBER)?.map(Number)
+  if (numbers === undefined || numbers.includes(0)) return undefined
+  const named = fields.with(5, withQuartzNames(fields[5]!))
+  return `schedulers disagree on the numbers of weekdays. If 1 is Sunday, as in Quartz, write ${quoted(named)}. If 1 is Monday, as in cron and Spring, write ${quoted(fields.with(3, '*'))}`
+}
+
+/**
+ * In cron, both the day and the weekday must match if either field begins with `*`. In croner, one
+ * of them is enough, unless a field is only `*` or `?`, or the weekdays begin with `+`.
+ */
+function problemOfDays(fields: readonly string[]): string | undefined {
+  const at = fields.length === 5 ? 2 : 3
+  const [days, weekdays] = [fields[at]!, fields[at + 2]!]
+  if ([days, weekdays].some((field) => /^(?:[*?]$|\+)/.test(field))) return undefined
+  if (!WHOLE_STEP.test(days) && !WHOLE_STEP.test(weekdays)) return undefined
+  const both = fields.with(at + 2, `+${weekdays.replace(WHOLE_STEP, '*/')}`)
+  const either = fields
+    .with(at, days.replace(WHOLE_STEP, '1-31/'))
+    .with(at + 2, weekdays.replace(WHOLE_STEP, '0-6/'))
+  return `schedulers disagree on whether both the day and the weekday must match. If both must, as in cron, write ${quoted(both)}. If one is enough, write ${quoted(either)}`
+}
+
+function withQuartzNames(weekdays: string): string {
+  return weekdays.replaceAll(WEEKDAY_NUMBER, (day) => QUARTZ_WEEKDAYS[Number(day) - 1] ?? day)
+}
+
+function quoted(fields: readonly string[]): string {
+  return `'${fields.join(' ')}'`
 }
 
 /** Returns the instant of a date that names its zone; `undefined` for any other date. */

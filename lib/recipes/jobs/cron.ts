@@ -16,12 +16,11 @@ import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { reasonOf } from '../../core/base/kind.js'
 import { badArguments, describe } from '../../app/api/arguments.js'
 import { ignore } from '../../app/api/ignored-errors.js'
-import { parseDate } from './cron-dates.js'
-import type { ParsedDate } from './cron-dates.js'
-import { instantOf, translate, warningFor } from './cron-dialects.js'
+import { parseDate, problemOfDate } from './cron-dates.js'
+import { instantOf, problemOfDialect, translate } from './cron-dialects.js'
 import { memoize } from './memoize.js'
-import { DAY_MS, TimeZone } from './time-zone.js'
-import { dateOf, timeText } from '../common/date.js'
+import { DAY_MS, TimeZone, checkNotAbbreviated } from './time-zone.js'
+import { dateOf } from '../common/date.js'
 
 const SECOND_MS = 1000
 /** Enough to list every value of every field but the year. */
@@ -41,28 +40,35 @@ const parse = memoize(64, (expression) => {
 })
 
 /**
- * Parses the arguments of a call. A stored schedule is read with `new Cron`, which accepts more.
+ * Parses the arguments of a call. A stored schedule is read with `new Cron`, which also accepts the
+ * ambiguous forms, so that the schedule keeps its times.
  *
- * @throws TypeError (`BAD_ARGUMENTS`) like the constructor, and if the expression is too long.
+ * @throws TypeError (`BAD_ARGUMENTS`) like the constructor, and if the expression is too long, or
+ *   it or the time zone is ambiguous.
  */
 export function checkCron(expression: unknown, timeZone: unknown, now?: number): Cron {
-  if (typeof expression === 'string' && expression.length > EXPRESSION_LENGTH_MAX) {
+  if (typeof expression === 'string') checkExpression(expression)
+  if (typeof timeZone === 'string') checkNotAbbreviated(timeZone)
+  return new Cron(expression, timeZone, now)
+}
+
+function checkExpression(expression: string): void {
+  if (expression.length > EXPRESSION_LENGTH_MAX) {
     throw badArguments(
       `a cron expression must have at most ${EXPRESSION_LENGTH_MAX} characters, not ${expression.length}`,
     )
   }
-  return new Cron(expression, timeZone, now)
+  const text = expression.trim()
+  // croner takes any text with a colon for a date.
+  const problem = text.includes(':') ? problemOfDate(text) : problemOfDialect(text)
+  if (problem !== undefined)
+    throw badArguments(`cron expression ${describe(expression)}: ${problem}`)
 }
 
 export class Cron {
   /** The expression in croner's syntax, in which it is stored. */
   readonly expression: string
   readonly timeZone: string
-  /**
-   * Warnings that say how the expression or the time zone was interpreted, if the caller may have
-   * meant something else.
-   */
-  readonly warnings: readonly string[]
   /** The only time of an expression that is a date. */
   readonly date: number | undefined
   /** The time for which croner alone takes that date. It misreads some forms. */
@@ -100,9 +106,6 @@ export class Cron {
     } catch (error) {
       throw badArguments(`${problem}: ${reasonOf(error)}`)
     }
-    const warning =
-      this.date === undefined ? warningFor(text) : warningForDate(text, parsed, this.date)
-    this.warnings = [warning, this.#zone.warning].flatMap((one) => one ?? [])
     const fields = this.expression.split(/\s+/)
     this.#repeats = this.#isEveryHour || /^[*?]/.test(fields[fields.length > 5 ? 1 : 0] ?? '')
     if (now !== undefined && this.after(now) === Infinity)
@@ -167,16 +170,6 @@ function isAccepted(expression: string): boolean {
     ignore(error, 'parse a date with croner', 'Error', 'TypeError')
     return false
   }
-}
-
-function warningForDate(
-  text: string,
-  parsed: ParsedDate | undefined,
-  date: number,
-): string | undefined {
-  if (parsed?.hasWrongWeekday === false) return undefined
-  const problem = parsed ? 'has the wrong weekday' : 'does not exist or has no supported form'
-  return `the date ${describe(text)} ${problem}, and is read as ${timeText(date)}. To keep that instant, write "${timeText(date)}"`
 }
 
 /** Like all times of a schedule, the result is a whole second. */

@@ -17,9 +17,8 @@ export interface ClockChange {
 }
 
 /**
- * Matches the ambiguous abbreviations that cause a warning. Intl interprets `BST` as Bangladesh,
- * and `EST` as a zone without daylight saving time. The excluded abbreviations mean what people
- * expect.
+ * Matches the ambiguous abbreviations. Intl interprets `BST` as Bangladesh, and `EST` as a zone
+ * without daylight saving time. The excluded abbreviations mean what people expect.
  */
 const ABBREVIATION = /^(?!GMT|UCT|WET|CET|MET|EET|HST)[a-z]{2}T$/i
 
@@ -29,10 +28,16 @@ const zoneOf = memoize(1000, (timeZone) => {
   return { format, name: format.resolvedOptions().timeZone }
 })
 
+/** @throws TypeError (`BAD_ARGUMENTS`) if the name is an ambiguous abbreviation. */
+export function checkNotAbbreviated(timeZone: string): void {
+  if (!ABBREVIATION.test(timeZone)) return
+  throw badArguments(
+    `option 'timeZone' must be a name such as 'Europe/London' or 'America/New_York', not the abbreviation ${describe(timeZone)}`,
+  )
+}
+
 export class TimeZone {
   readonly name: string
-  /** Says how the name was understood, if the caller may have meant another zone. */
-  readonly warning: string | undefined
   readonly #format: Intl.DateTimeFormat
 
   /** @throws TypeError (`BAD_ARGUMENTS`) if the time zone is unknown. */
@@ -46,9 +51,6 @@ export class TimeZone {
       throw badArguments(`${expected}, not ${describe(timeZone)}`)
     }
     this.name = zoneOf(timeZone).name
-    this.warning = ABBREVIATION.test(timeZone)
-      ? `option 'timeZone' is the abbreviation ${describe(timeZone)}, which is taken for ${this.name}. Write '${this.name}' if you mean that zone. Otherwise write the name of your zone, such as 'Europe/London' or 'America/New_York'`
-      : undefined
   }
 
   /** Returns the change within a day before or after `ms`. If there is none, `at` is −Infinity. */

@@ -1,7 +1,7 @@
 /** The calls `schedule`, `unschedule` and `schedules` of a queue. */
 import { codeOf } from '../../../core/base/kind.js'
 import { joinPath } from '../../../core/protocol/path.js'
-import { argumentError, copyData, describe } from '../../../app/api/arguments.js'
+import { argumentError, copyData } from '../../../app/api/arguments.js'
 import { checkUnchanged, op } from '../../../app/api/op.js'
 import type { Op } from '../../../app/api/op.js'
 import { warnOnce } from '../../../app/api/warning.js'
@@ -61,8 +61,6 @@ export async function storeSchedule(
   const cron = typeof asked.when === 'string' ? checkCron(asked.when, timeZone) : undefined
   const when = cron?.isRewrittenDate === true ? cron.expression : asked.when
   const definition = { ...asked, when }
-  for (const warning of cron?.warnings ?? [])
-    warnOnce(`the schedule ${describe(id)} of ${queue}: ${warning}`, warning)
   let reading: { readonly revision: string | undefined; readonly now: number } | undefined
   const fetchFirst = async (old: StoredSchedule | undefined): Promise<Position> => {
     // Refuses an expression without a further time before the write that reads the clock.

@@ -1,7 +1,7 @@
 // Cron expressions: no time is lost or doubled at a daylight saving change.
 import test from 'ava'
 import { Cron as Croner, CronPattern } from 'croner'
-import { Cron } from '../../../../lib/recipes/jobs/cron.js'
+import { Cron, checkCron } from '../../../../lib/recipes/jobs/cron.js'
 
 const HOUR = 3_600_000
 
@@ -95,13 +95,12 @@ const COPIED: readonly (readonly [string, string, string])[] = [
 
 for (const [expression, stored, expected] of COPIED) {
   test(`${expression} has its usual times, and is stored in a form that croner reads`, (t) => {
-    const cron = new Cron(expression, 'UTC')
+    const cron = checkCron(expression, 'UTC')
     let time = Date.parse('2030-01-01T00:00Z')
     const next = (): string => new Date((time = cron.after(time))).toISOString().slice(5, 19)
     t.is([next(), next(), next()].map((one) => one.replace(/:00$/, '')).join(' '), expected)
     t.is(cron.expression, stored)
     t.notThrows(() => new CronPattern(stored))
-    t.deepEqual(cron.warnings, [])
   })
 }
 
@@ -117,20 +116,65 @@ test('a form of another scheduler that has no sure meaning here is refused with 
     ['0 0 0/5 * *', /Invalid value for day: 0/],
     ['0/0 * * * *', /illegal stepping: 0/],
   ] as const) {
-    const error = t.throws(() => new Cron(expression, 'UTC'), { code: 'BAD_ARGUMENTS' })
+    const error = t.throws(() => checkCron(expression, 'UTC'), { code: 'BAD_ARGUMENTS' })
     t.regex(error.message, cause)
     t.true(error.message.startsWith(`cron expression "${expression}": `))
   }
 })
 
-test('an expression has a warning only if Quartz or AWS understands it otherwise', (t) => {
-  const warningOf = (expression: string): string => new Cron(expression, 'UTC').warnings.join()
-  for (const weekdays of ['2', '2-6', '6L', '6#3', 'SUN,7', '2 *'])
-    t.regex(warningOf(`0 0 12 ? * ${weekdays}`), /Here 1 is Monday.*In Quartz 1 is Sunday/)
-  for (const expression of ['0 12 * * ? *', '0 12 ? * 2 *'])
-    t.regex(warningOf(expression), /the first is taken for the seconds/)
-  for (const expression of ['0 12 ? * 2', '0 0 12 * * 2', '0 0 12 ? * FRI#3', '0 0 12 1 * ?'])
-    t.is(warningOf(expression), '')
+/** Returns the expressions or dates that the refusal tells the caller to write. */
+function adviceFor(expression: string): string[] {
+  try {
+    checkCron(expression, 'UTC')
+    return []
+  } catch (error) {
+    return [...String(error).matchAll(/(?:write|as in) '([^']+)'/g)].map((found) => found[1]!)
+  }
+}
+
+/** Each row has an expression, and the first two times in 2030 of each advised form. */
+const AMBIGUOUS: readonly (readonly [string, ...string[]])[] = [
+  ['0 0 12 ? * 2', '01-07T12 01-14T12', '01-01T12 01-08T12'],
+  ['0 0 12 ? * 2 *', '01-07T12 01-14T12', '01-01T12 01-08T12'],
+  ['0 0 12 ? * 5-7', '01-03T12 01-04T12', '01-04T12 01-05T12'],
+  ['0 0 12 ? * SUN,7', '01-05T12 01-06T12', '01-06T12 01-13T12'],
+  ['0 0 12 ? * 6L', '01-25T12 02-22T12', '01-26T12 02-23T12'],
+  ['0 0 12 ? * 6#3', '01-18T12 02-15T12', '01-19T12 02-16T12'],
+  ['0 12 * * ? *', '01-01T12 01-02T12'],
+  ['0 12 ? * 2 *', '01-07T12 01-14T12'],
+  ['0 12 ? * MON-FRI *', '01-01T12 01-02T12'],
+  ['0 12 ? * 2 2030', '01-07T12 01-14T12'],
+  ['0 9 */1 * 1', '01-07T09 01-14T09', '01-01T09 01-02T09'],
+  ['0 9 15 * */1', '01-15T09 02-15T09', '01-01T09 01-02T09'],
+  ['0 0 9 /2 * MON', '01-07T09 01-21T09', '01-01T09 01-03T09'],
+  ['0 9 2 * /2', '02-02T09 03-02T09', '01-01T09 01-02T09'],
+]
+
+for (const [expression, ...meanings] of AMBIGUOUS) {
+  test(`${expression} is refused, with a form for each of its meanings`, (t) => {
+    const times = adviceFor(expression).map((form) => {
+      const cron = checkCron(form, 'UTC')
+      const first = cron.after(Date.UTC(2030, 0))
+      return [first, cron.after(first)].map((ms) => new Date(ms).toJSON().slice(5, 13)).join(' ')
+    })
+    t.deepEqual(times, meanings)
+  })
+}
+
+test('an expression that resembles an ambiguous one is accepted', (t) => {
+  for (const expression of [
+    '0 12 ? * 2',
+    '0 0 12 * * 2',
+    '0 0 12 ? * 0-4',
+    '0 0 12 ? * FRI#3',
+    '0 0 12 1 * ?',
+    '0 0 ? * ? * 2030',
+    '0 9 */2 * *',
+    '0 9 * * */2',
+    '0 9 1,15 * MON',
+    '*/5 */2 1 */2 1',
+  ])
+    t.notThrows(() => checkCron(expression, 'UTC'), expression)
 })
 
 test('a date that names its zone is that instant in every time zone', (t) => {
@@ -144,7 +188,7 @@ test('a date that names its zone is that instant in every time zone', (t) => {
     t.is(new Cron(date, 'Asia/Tokyo').after(0), Date.UTC(2028, 5, 20, hour), date)
 })
 
-test('every supported form of a date is read exactly, and without a warning', (t) => {
+test('every supported form of a date is read exactly', (t) => {
   const days = ['2099-06-03', '2099/6/3', '3 June 2099', '3. jun. 2099', 'JUNE 3, 2099']
   const zones = [
     ['', 12],
@@ -161,8 +205,8 @@ test('every supported form of a date is read exactly, and without a warning', (t
       for (const time of [' 21:05', 't21:05:00.250', ', 9:05pm', '\t9:05:00\u202FPM'])
         for (const [zone, hour] of zones) {
           const text = weekday + day + time + zone
-          const cron = new Cron(text, 'Asia/Tokyo')
-          t.deepEqual([cron.date, cron.warnings], [Date.UTC(2099, 5, 3, hour, 5), []], text)
+          const cron = checkCron(text, 'Asia/Tokyo')
+          t.is(cron.date, Date.UTC(2099, 5, 3, hour, 5), text)
           // The stored expression is in croner's syntax.
           t.notThrows(() => new Croner(cron.expression), text)
           t.is(new Cron(cron.expression, 'Asia/Tokyo').date, cron.date, text)
@@ -171,7 +215,7 @@ test('every supported form of a date is read exactly, and without a warning', (t
   t.is(new Cron('2099-06-03 12:30 pm', 'UTC').date, Date.UTC(2099, 5, 3, 12, 30))
 })
 
-test('any other date keeps its meaning, and has a warning that names the instant', (t) => {
+test('any other date is refused with a form to write, but keeps its time if it is stored', (t) => {
   for (const [date, instant] of [
     ['01/06/2027 09:00', '2027-01-06T09:00'],
     ['Tue, 1. 6. 2027 9:00', '2027-01-06T09:00'],
@@ -181,28 +225,24 @@ test('any other date keeps its meaning, and has a warning that names the instant
     ['2099-06-03 09:00 (PST)', '2099-06-03T09:00'],
     ['Mon 2099-06-03 09:00', '2099-06-03T09:00'],
   ] as const) {
-    const cron = new Cron(date, 'UTC')
-    t.is(cron.date, Date.parse(`${instant}Z`), date)
-    t.true(cron.warnings.join().includes(`is read as ${instant}:00.000Z`), date)
-    const advised = new Cron(/write "(.*)"$/.exec(cron.warnings.join())?.[1], 'Asia/Tokyo')
-    t.deepEqual([advised.date, advised.warnings], [cron.date, []], date)
+    t.is(new Cron(date, 'UTC').date, Date.parse(`${instant}Z`), date)
+    t.deepEqual(
+      adviceFor(date).map((form) => checkCron(form, 'UTC').date),
+      (date.startsWith('Mon') ? [instant] : ['2099-06-30T21:05', '2099-06-30T13:05']).map((time) =>
+        Date.parse(`${time}Z`),
+      ),
+      date,
+    )
   }
   for (const date of ['2099-06-31 09:00', '2099-06-03 25:00'])
     t.throws(() => new Cron(date, 'UTC'), { code: 'BAD_ARGUMENTS' }, date)
 })
 
-test('an abbreviation of a time zone keeps its meaning, and has a warning that names the zone', (t) => {
-  for (const [abbreviation, zone] of [
-    ['BST', 'Asia/Dhaka'],
-    ['ast', 'America/Anchorage'],
-    ['NST', 'Pacific/Auckland'],
-    ['CST', 'America/Chicago'],
-  ] as const) {
-    const { timeZone, warnings } = new Cron('0 9 * * *', abbreviation)
-    t.is(timeZone, zone)
-    t.regex(warnings.join(), new RegExp(`"${abbreviation}", which is taken for ${zone}\\. Write`))
+test('an ambiguous abbreviation of a time zone is refused', (t) => {
+  for (const zone of ['BST', 'ast', 'NST', 'CST', 'IST', 'EST', 'MST']) {
+    const message = new RegExp(`such as 'Europe/London'.* not the abbreviation "${zone}"$`)
+    t.throws(() => checkCron('0 9 * * *', zone), { code: 'BAD_ARGUMENTS', message })
   }
-  for (const zone of ['IST', 'EST', 'MST']) t.is(new Cron('0 9 * * *', zone).warnings.length, 1)
-  for (const zone of ['UTC', 'GMT', 'CET', 'EST5EDT', 'Asia/Dhaka', 'Asia/Beirut'])
-    t.deepEqual(new Cron('0 9 * * *', zone).warnings, [])
+  for (const zone of ['UTC', 'GMT', 'CET', 'EST5EDT', 'Europe/London', 'America/New_York'])
+    t.notThrows(() => checkCron('0 9 * * *', zone))
 })

@@ -68,28 +68,20 @@ test.serial(
   },
 )
 
-test.serial(
-  'a schedule warns of a doubtful zone, and of a failed run without `onError`',
-  async (t) => {
-    const warnings = warningsLike(t, /doubtful/)
-    const { world, machine } = await oneVoter(t)
-    const client = await machine.connect()
-    void schedule(client, 'doubtful', '0 0 1 7 *', () => Promise.reject(new Error('doubtful')), {
-      timeZone: 'BST',
-    })
-    await world.advance(500)
-    await requestRun(client, '/schedules/doubtful')
-    await world.advance(100)
-    t.regex(
-      (await warnings()).join('\n'),
-      /^the schedule "doubtful": .*"BST".*\nthe scheduled run of .*Z has failed: .*doubtful/,
-    )
-    const { lastRun } = (await fetchScheduleState(client, '/schedules/doubtful'))!
-    t.true(lastRun?.byHand)
-    t.regex(lastRun!.stack!, /^Error: doubtful\n/)
-    await client.close()
-  },
-)
+test.serial('a schedule warns of a failed run without `onError`', async (t) => {
+  const warnings = warningsLike(t, /doubtful/)
+  const { world, machine } = await oneVoter(t)
+  const client = await machine.connect()
+  void schedule(client, 'doubtful', '0 0 1 7 *', () => Promise.reject(new Error('doubtful')))
+  await world.advance(500)
+  await requestRun(client, '/schedules/doubtful')
+  await world.advance(100)
+  t.regex((await warnings()).join('\n'), /^the scheduled run of .*Z has failed: .*doubtful/)
+  const { lastRun } = (await fetchScheduleState(client, '/schedules/doubtful'))!
+  t.true(lastRun?.byHand)
+  t.regex(lastRun!.stack!, /^Error: doubtful\n/)
+  await client.close()
+})
 
 test('a schedule counts its missed times, skips a run over a minute late, and gives manual runs own times', async (t) => {
   const { world, zk } = await oneVoter(t)

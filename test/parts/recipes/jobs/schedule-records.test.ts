@@ -1,7 +1,7 @@
 /** The record of a schedule: which times are due, what it keeps of runs, and requests for a run. */
 import { getEventListeners } from 'node:events'
 import test from 'ava'
-import { translate, warningFor } from '../../../../lib/recipes/jobs/cron-dialects.js'
+import { translate } from '../../../../lib/recipes/jobs/cron-dialects.js'
 import { Cron } from '../../../../lib/recipes/jobs/cron.js'
 import { memoize } from '../../../../lib/recipes/jobs/memoize.js'
 import {
@@ -281,7 +281,7 @@ test('a run that ignores its timeout gets that time again, but at most 5 s', asy
   }
 })
 
-test('near misses of other cron dialects are neither translated nor warned of', (t) => {
+test('near misses of other cron dialects are not translated', (t) => {
   for (const same of [
     '0/5 * * *',
     '0/5 * * * * * * *',
@@ -296,16 +296,6 @@ test('near misses of other cron dialects are neither translated nor warned of', 
     translate('10/15,/20  1/2 1/2 1/2 March/2 Sunday 2030/2'),
     '10-59/15,*/20  1-59/2 1-23/2 1-31/2 Mar-12/2 Sun 2030-9999/2',
   )
-  for (const quiet of [
-    '0 0 ? * ?',
-    '0 0 ? * ? * 2030',
-    '0 0 0 ? * MON#2',
-    '0 0 0 * * 2',
-    '0  0 ? * *',
-  ])
-    t.is(warningFor(quiet), undefined)
-  for (const days of ['2', 'MON,3', 'MON-5'])
-    t.regex(warningFor(`0 0 0 ? * ${days}`)!, /^cron expression "0 .* In Quartz 1 is Sunday/)
 })
 
 test('a time zone knows its changes to the millisecond, and offsets to the second', (t) => {

@@ -3,7 +3,6 @@ import test from 'ava'
 import { schedule } from '../../../../lib/recipes/index.js'
 import type { ScheduledRun, ScheduleOptions } from '../../../../lib/recipes/index.js'
 import type { Session } from '../../../../lib/index.js'
-import { warningsLike } from '../../../support.js'
 import { codeOf, reasonOf, scene, stepClock } from '../support.js'
 
 const MINUTE = 60_000
@@ -214,17 +213,13 @@ test('wrong arguments are refused by name', async (t) => {
   }
 })
 
-test.serial('a schedule warns once of an abbreviated zone, and stores its full name', async (t) => {
-  const warnings = warningsLike(t, /abbreviation/)
+test('a schedule stores the full name of its zone, and the syntax of croner', async (t) => {
   const { world, sessions } = await scene(t, { size: 1 })
-  const runs = startAll([sessions[0]], '0/2 * * * *', { timeZone: 'BST' })
+  const runs = startAll([sessions[0]], '0/2 * * * *', { timeZone: 'asia/dhaka' })
   await world.until(() => runs.length === 3, { timeout: 7 * MINUTE })
   t.deepEqual(gaps(runs), [2, 2])
   const { data } = sessions[0].getDataSync('/schedules/job', { encoding: 'utf8' })
   t.like(JSON.parse(data), { expression: '0-59/2 * * * *', timeZone: 'Asia/Dhaka' })
-  t.deepEqual(await warnings(), [
-    `the schedule "job": option 'timeZone' is the abbreviation "BST", which is taken for Asia/Dhaka. Write 'Asia/Dhaka' if you mean that zone. Otherwise write the name of your zone, such as 'Europe/London' or 'America/New_York'`,
-  ])
 })
 
 test('a date whose record shows a run that was too early does not run again', async (t) => {
