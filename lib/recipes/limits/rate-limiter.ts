@@ -22,10 +22,10 @@ import type { Coordinator } from '../../app/session/coordinator.js'
 import { checkRecipeArgs } from '../common/call-lifecycle.js'
 import type { CallLimits, TimeoutOptions } from '../common/timeouts.js'
 import { EXTENSION, checkTimeoutOptions, withTimeout } from '../common/timeouts.js'
-import { checkPoints } from '../store/key-points.js'
+import { checkPoints, shiftedPoints } from '../store/key-points.js'
 import type { Consumption } from '../store/key-points.js'
 import type { Command } from '../store/key-commands.js'
-import { pointsIn } from '../store/key-table.js'
+import { intervalChangeOf, pointsIn } from '../store/key-table.js'
 import { PendingRead } from '../store/read-order.js'
 import type { ReaderCount } from '../store/shared-keys.js'
 import { perPath } from '../common/per-path.js'
@@ -46,7 +46,8 @@ export interface RateLimiterOptions {
   readonly limit: number
   /**
    * The length of the sliding window in ms, from 1 ms to 366 days. Use the same interval in all
-   * processes.
+   * processes. After a change, `consume` applies the new interval to a key's earlier points too,
+   * unless all of them have expired before the key's next call.
    */
   readonly interval: number
   /**
@@ -65,8 +66,8 @@ export const RATE_LIMITER_OPTIONS: OptionSet<RateLimiterOptions> = {
 }
 
 /**
- * Options for tools that do not know a limiter's real ones. Each stored point has its own expiry,
- * so `peek` and `reset` work with any rate.
+ * Options for tools that do not know a limiter's real ones. With this object, `peek` counts each
+ * point until its stored expiry.
  */
 export const ANY_RATE: RateLimiterOptions = { limit: Number.MAX_SAFE_INTEGER, interval: 1 }
 
@@ -112,6 +113,7 @@ export class RateLimiter {
   readonly #session: Coordinator
   readonly #rate: LimiterConfig
   readonly #evicts: boolean
+  readonly #isAnyRate: boolean
   /** The queue of the latest call. It knows the times of the permits that it has seen. */
   #queue: PermitQueue | undefined
   #shared: SharedKeys | undefined
@@ -136,6 +138,7 @@ export class RateLimiter {
     this.#session = session
     this.#rate = { path, limit, intervalMs: interval }
     this.#evicts = evict === true
+    this.#isAnyRate = options === ANY_RATE
   }
 
   /**
@@ -167,8 +170,8 @@ export class RateLimiter {
    *
    * A refused call consumes no points, and usually sends no request. It is then decided from
    * memory, and may miss a `refund` or `reset` that another process has just made. A point is free
-   * again one interval after its write; with more than 16 writes of a key in one interval, up to a
-   * sixteenth of the interval later.
+   * again one interval after its write. With a limit of 200 or more, less than 1 % of the limit
+   * may be free a little later.
    *
    * @param key Any string of up to 1,024 UTF-16 code units.
    * @param points An integer of at least 0. Default: 1. More points than `limit` are always
@@ -194,6 +197,7 @@ export class RateLimiter {
         count: points,
         limit,
         intervalMs: Math.ceil(intervalMs),
+        format: 2,
       }
       const refusal = writes.refusalOf(command)
       if (refusal !== undefined) return Promise.resolve(refusal)
@@ -281,8 +285,12 @@ export class RateLimiter {
     const { limit, intervalMs } = this.#rate
     const table = readKeys(copy, this.#evicts)
     const saved = read?.saved
-    const taken = saved === undefined ? table.pointsOf(key) : pointsIn(saved.rows.get(key))
-    return checkPoints(taken, saved?.now ?? copy.now(), points, limit, intervalMs)
+    const row = (saved ?? table).rows.get(key)
+    const now = saved?.now ?? copy.now()
+    const isAsStored = this.#isAnyRate || row === undefined || row.expiresAt <= now
+    const shiftMs = isAsStored ? 0 : intervalChangeOf(row, Math.ceil(intervalMs))
+    const taken = shiftMs === 0 ? pointsIn(row) : shiftedPoints(pointsIn(row), shiftMs)
+    return checkPoints(taken, now, points, limit, intervalMs)
   }
 
   #keys(): SharedKeys {

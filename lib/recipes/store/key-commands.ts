@@ -42,6 +42,11 @@ export interface TakeCommand {
   readonly count: number
   readonly limit: number
   readonly intervalMs: number
+  /**
+   * With 2, the key records its interval, and its points count for the interval of the latest
+   * `take`. Without it, each point keeps its expiry, and points are merged more coarsely.
+   */
+  readonly format?: 2 | undefined
 }
 
 /** A `ttlMs` of 0 means no expiry. */
@@ -110,8 +115,11 @@ function tupleOf(command: Command): Tuple {
       return [kind, key, command.condition]
     case 'clear':
       return [kind, key]
-    case 'take':
-      return [kind, key, command.count, command.limit, command.intervalMs]
+    case 'take': {
+      const { count, limit, intervalMs, format } = command
+      if (format === undefined) return [kind, key, count, limit, intervalMs]
+      return [kind, key, count, limit, intervalMs, format]
+    }
     case 'refund':
       return [kind, key, command.count]
     default:
@@ -139,8 +147,10 @@ function commandOf(item: Tuple | Run, key: string, value: unknown): Command {
       return { kind, key, condition: value as Condition }
     case 'clear':
       return { kind, key: '' }
-    case 'take':
-      return { kind, key, count: value as number, limit: first, intervalMs: second }
+    case 'take': {
+      const format = item[5] as TakeCommand['format']
+      return { kind, key, count: value as number, limit: first, intervalMs: second, format }
+    }
     case 'refund':
       return { kind, key, count: value as number }
     default:

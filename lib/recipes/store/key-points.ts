@@ -32,10 +32,12 @@ export interface Consumption {
 }
 
 /**
- * Bounds a key's memory: once it has this many pairs, new points are merged into buckets of
+ * Bounds a key's memory: once it has this many pairs, new points may be merged within buckets of
  * 1/`BUCKETS` of the interval.
  */
 const BUCKETS = 16
+/** Merged points count too long, so a merged pair has at most 1/`PARTS` of the limit. */
+const PARTS = 100
 
 /**
  * Decides whether `wanted` points fit into the limit, without changing `points`. If they fit, the
@@ -65,23 +67,58 @@ export function checkPoints(
 }
 
 /**
- * Adds points in place. In a long list they may be merged into the last pair, whose points then
- * count a little longer.
+ * Adds points in place. In a long list they may be merged into the pair before them. The key's
+ * count is then too high for a moment, by less than 1 % of the limit.
  */
-export function addPoints(points: number[], now: number, count: number, intervalMs: number): void {
+export function addPoints(
+  points: number[],
+  now: number,
+  count: number,
+  limit: number,
+  intervalMs: number,
+): void {
+  const first = firstCounted(points, now)
+  if (first > 0) points.splice(0, first)
+  const freeAt = now + intervalMs
+  let before = points.length - 2
+  while (before >= 0 && points[before]! > freeAt) before -= 2
+  const beforeAt = before < 0 ? -Infinity : points[before]!
+  const sum = before < 0 ? count : points[before + 1]! + count
+  const mayMerge = PARTS * sum <= limit && sharesBucket(points, beforeAt, freeAt, intervalMs)
+  if (beforeAt === freeAt || mayMerge) points.splice(before, 2, freeAt, sum)
+  else points.splice(before + 2, 0, freeAt, count)
+}
+
+/** `addPoints` for a `take` without `format`, which merges any number of points. */
+export function addBucketedPoints(
+  points: number[],
+  now: number,
+  count: number,
+  intervalMs: number,
+): void {
   const first = firstCounted(points, now)
   if (first > 0) points.splice(0, first)
   const last = points.length - 2
   const freeAt = now + intervalMs
   const lastAt = last < 0 ? -Infinity : points[last]!
-  const bucketMs = intervalMs / BUCKETS
-  const isSameBucket =
-    points.length >= 2 * BUCKETS && Math.floor(lastAt / bucketMs) === Math.floor(freeAt / bucketMs)
-  if (lastAt < freeAt && !isSameBucket) points.push(freeAt, count)
+  if (lastAt < freeAt && !sharesBucket(points, lastAt, freeAt, intervalMs))
+    points.push(freeAt, count)
   else {
     points[last] = Math.max(lastAt, freeAt)
     points[last + 1] = points[last + 1]! + count
   }
+}
+
+function sharesBucket(points: Points, oneAt: number, otherAt: number, intervalMs: number): boolean {
+  const bucketMs = intervalMs / BUCKETS
+  return (
+    points.length >= 2 * BUCKETS && Math.floor(oneAt / bucketMs) === Math.floor(otherAt / bucketMs)
+  )
+}
+
+/** Returns a copy in which each point expires `shiftMs` later. */
+export function shiftedPoints(points: Points, shiftMs: number): number[] {
+  return points.map((each, at) => (at % 2 === 0 ? each + shiftMs : each))
 }
 
 /** Returns a copy without the newest `count` points, for a refund. */

@@ -27,6 +27,7 @@ import { Write } from './key-calls.js'
 import type { CallOptions, Convert, Read } from './key-calls.js'
 import { COMMAND_BYTES, bytesAtMost } from './key-commands.js'
 import type { Command } from './key-commands.js'
+import { intervalChangeOf, pointsIn } from './key-table.js'
 import type { Result } from './key-table.js'
 import { ResultEviction } from './result-eviction.js'
 import { PendingKeys } from './pending-keys.js'
@@ -144,9 +145,11 @@ export class KeyWrites {
   refusalOf(command: Command): Consumption | undefined {
     if (command.kind !== 'take' || this.#copy.loadInSlices() !== undefined) return undefined
     const { key, count, limit, intervalMs } = command
-    const points = this.#copy.tryRead()?.pointsOf(key)
-    if (points === undefined || points.length === 0 || this.pending.has(key)) return undefined
-    const consumption = checkPoints(points, this.#copy.now(), count, limit, intervalMs)
+    const row = this.#copy.tryRead()?.rows.get(key)
+    // A new interval must be written, also if the points do not fit.
+    if (row === undefined || intervalChangeOf(row, intervalMs) !== 0 || this.pending.has(key))
+      return undefined
+    const consumption = checkPoints(pointsIn(row), this.#copy.now(), count, limit, intervalMs)
     if (consumption.allowed) return undefined
     if (log.isEnabled)
       log.debug(

@@ -42,6 +42,29 @@ test('a key over its limit is refused without a write, until retryAfter has pass
   t.like(await limiter.consume('other', 11), { allowed: false, retryAfter: Infinity })
 })
 
+test('a shorter interval frees the points that are older than it', async (t) => {
+  const { world, sessions } = await scene(t)
+  await new RateLimiter(sessions[0], '/limits', { limit: 100, interval: 1e8 }).consume('k', 100)
+  const limiter = new RateLimiter(sessions[0], '/limits', { limit: 2, interval: 1000 })
+  t.true(limiter.peek('k').retryAfter <= 1000)
+  for (let call = 0; call < 4; call++) {
+    await world.advance(1100)
+    t.like(await limiter.consume('k'), { allowed: true, remaining: 1 })
+  }
+})
+
+test('a longer interval keeps a blocked key blocked', async (t) => {
+  const { world, sessions } = await scene(t)
+  await new RateLimiter(sessions[0], '/limits', { limit: 2, interval: 1000 }).consume('k', 2)
+  const limiter = new RateLimiter(sessions[0], '/limits', { limit: 2, interval: 5000 })
+  const allowed = []
+  for (let call = 0; call < 4; call++) {
+    allowed.push((await limiter.consume('k')).allowed)
+    await world.advance(2000)
+  }
+  t.deepEqual(allowed, [false, false, false, true])
+})
+
 test('refund and reset give points back, in the order of the calls', async (t) => {
   const { sessions } = await scene(t)
   const limiter = new RateLimiter(sessions[0], '/limits', OPTIONS)

@@ -1,7 +1,12 @@
 // The stored format of a key set: names, values, sizes, points and replies.
 import test from 'ava'
 import type { Command } from '../../../../lib/recipes/store/key-commands.js'
-import { addPoints, checkPoints, withoutPoints } from '../../../../lib/recipes/store/key-points.js'
+import {
+  addBucketedPoints,
+  addPoints,
+  checkPoints,
+  withoutPoints,
+} from '../../../../lib/recipes/store/key-points.js'
 import {
   acknowledgeReplies,
   checkWriter,
@@ -198,12 +203,40 @@ test('points count until their exact expiry, and a refund takes the newest', (t)
   t.deepEqual(withoutPoints(points, 100, 1), [200, 2])
 })
 
-test('from 16 pairs on, points share buckets of a 16th of the interval', (t) => {
+test('a count is never too low, and too high by less than 1 % of the limit', (t) => {
+  for (const limit of [50, 200, 1000, 5000]) {
+    const points: number[] = []
+    for (let now = 0; now < limit; now++) addPoints(points, now, 1, limit, 100_000)
+    t.true(points.length <= 2 * 240)
+    const errors = Array.from(
+      { length: limit },
+      (_, at) => at + 1 - checkPoints(points, 100_000 + at, 0, limit, 100_000).remaining,
+    )
+    t.true(errors.every((error) => error >= 0 && error < limit / 100))
+  }
+})
+
+test('a stored key without an interval keeps its expiries, and new points get their own', (t) => {
+  const table = new KeyTable()
+  const take = { kind: 'take', key: 'k', count: 1, limit: 5 } as const
+  table.apply(
+    [
+      { ...take, intervalMs: 1000 },
+      { ...take, intervalMs: 10 },
+    ],
+    0,
+    'v',
+  )
+  table.apply([{ ...take, intervalMs: 10, format: 2 }], 0, 'w')
+  t.like(table.rows.get('k'), { value: [10, 1, 1000, 2], version: '10', expiresAt: 1000 })
+})
+
+test('without a format, points share buckets of a 16th of the interval from 16 pairs on', (t) => {
   const points: number[] = []
-  for (let now = 0; now <= 101; now++) addPoints(points, now, 1, 1600)
+  for (let now = 0; now <= 101; now++) addBucketedPoints(points, now, 1, 1600)
   t.deepEqual(points.slice(28), [1614, 1, 1699, 85, 1701, 2])
-  addPoints(points, 1699, 3, 2)
-  addPoints(points, 1699, 4, 1)
+  addBucketedPoints(points, 1699, 3, 2)
+  addBucketedPoints(points, 1699, 4, 1)
   t.deepEqual(points, [1701, 9])
 })
 
