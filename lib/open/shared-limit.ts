@@ -5,6 +5,7 @@
  */
 import { namedPath } from '../recipes/common/named-paths.js'
 import type { TimeoutOptions } from '../recipes/common/timeouts.js'
+import { refuseSurplusArguments } from '../recipes/common/surplus-arguments.js'
 import { RateLimiter } from '../recipes/limits/rate-limiter.js'
 import type { RateLimiterOptions } from '../recipes/limits/rate-limiter.js'
 import type { Consumption } from '../recipes/store/key-points.js'
@@ -110,3 +111,12 @@ export class SharedLimit {
     return this.#service.call(this.path, options, run)
   }
 }
+
+refuseSurplusArguments(SharedLimit.prototype, {
+  rejecting: [
+    'consume(key, points, options)',
+    'refund(key, points, options)',
+    'reset(key, options)',
+    'peek(key, options)',
+  ],
+})

@@ -15,6 +15,7 @@ import { peekStat } from '../recipes/common/reads.js'
 import { abortable, toJson } from '../recipes/common/requests.js'
 import { checkTimeoutOptions, withTimeout } from '../recipes/common/timeouts.js'
 import type { TimeoutOptions } from '../recipes/common/timeouts.js'
+import { refuseSurplusArguments } from '../recipes/common/surplus-arguments.js'
 import { Config } from '../recipes/state/config.js'
 import { allowingChanges, checkWriteBack, mutableCopy } from '../recipes/state/frozen-values.js'
 import type { CloneOptions } from '../recipes/state/frozen-values.js'
@@ -326,3 +327,8 @@ export class SharedSettings<T = unknown, Input = T> {
 function isDeleted(fault: unknown): boolean {
   return codeOf(fault) === 'NO_NODE'
 }
+
+refuseSurplusArguments(SharedSettings.prototype, {
+  rejecting: ['set(value, options)', 'update(change, options)'],
+  throwing: ['onChange(listener)'],
+})

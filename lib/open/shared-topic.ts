@@ -5,6 +5,7 @@
 import { checkFunction } from '../app/api/arguments.js'
 import { namedPath } from '../recipes/common/named-paths.js'
 import type { TimeoutOptions } from '../recipes/common/timeouts.js'
+import { refuseSurplusArguments } from '../recipes/common/surplus-arguments.js'
 import { Topic } from '../recipes/topic/topic.js'
 import { fromLine, toLine } from '../recipes/topic/topic-messages.js'
 import type { Subscription } from '../recipes/topic/topic-subscription.js'
@@ -131,3 +132,8 @@ export class SharedTopic<T = unknown, Input = T> {
     return subscription
   }
 }
+
+refuseSurplusArguments(SharedTopic.prototype, {
+  rejecting: ['publish(value, options)'],
+  throwing: ['subscribe(listener)'],
+})

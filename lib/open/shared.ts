@@ -16,6 +16,7 @@ import type { LockHandle } from '../recipes/common/ownership.js'
 import { abortable } from '../recipes/common/requests.js'
 import { tolerateBlockedThreads } from '../recipes/common/timeouts.js'
 import type { TimeoutOptions } from '../recipes/common/timeouts.js'
+import { refuseSurplusArguments } from '../recipes/common/surplus-arguments.js'
 import { SCHEDULE_OPTIONS, checkSchedule, schedule } from '../recipes/jobs/schedule.js'
 import type { ScheduleOptions } from '../recipes/jobs/schedule.js'
 import { fetchScheduleState, requestRun } from '../recipes/jobs/schedule-state.js'
@@ -586,3 +587,21 @@ export class Shared<S extends Coordinator = Coordinator> {
     }
   }
 }
+
+refuseSurplusArguments(Shared.prototype, {
+  rejecting: [
+    'settings(name, options)',
+    'lock(name, run, options)',
+    'requestRun(name, options)',
+    'scheduleState(name, options)',
+  ],
+  throwing: [
+    'queue(name, options)',
+    'store(name, options)',
+    'topic(name, options)',
+    'limit(name, options)',
+    'schedule(name, expression, job, options)',
+    'singleton(name, job)',
+    'shards(name, count, job)',
+  ],
+})

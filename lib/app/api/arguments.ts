@@ -38,7 +38,10 @@ export function argumentError(code: ArgumentCode, message: string): ArgumentErro
 }
 
 export function badArguments(message: string): ArgumentError {
-  return argumentError('BAD_ARGUMENTS', message)
+  const error = argumentError('BAD_ARGUMENTS', message)
+  // A stack has ten frames, which must reach the program's call.
+  Error.captureStackTrace(error, badArguments)
+  return error
 }
 
 /**

@@ -29,6 +29,7 @@ import { intervalChangeOf, pointsIn } from '../store/key-table.js'
 import { PendingRead } from '../store/read-order.js'
 import type { ReaderCount } from '../store/shared-keys.js'
 import { perPath } from '../common/per-path.js'
+import { refuseSurplusArguments } from '../common/surplus-arguments.js'
 import { PermitQueue } from './permit-queue.js'
 import type { LimiterConfig } from './permit-znodes.js'
 import { SharedKeys, checkKey, readKeys } from '../store/shared-keys.js'
@@ -344,3 +345,13 @@ function checkCall(key: string, points: number, options: TimeoutOptions | undefi
   if (Number.isSafeInteger(points) && points >= 0) return
   throw badArguments(`points must be an integer of at least 0, not ${describe(points)}`)
 }
+
+refuseSurplusArguments(RateLimiter.prototype, {
+  rejecting: [
+    'consume(key, points, options)',
+    'refund(key, points, options)',
+    'reset(key, options)',
+    'acquire(options)',
+    'tryAcquire(options)',
+  ],
+})

@@ -25,6 +25,7 @@ import { Deferred } from '../../app/api/deferred.js'
 import { microtask } from '../../app/api/microtask.js'
 import { perPath } from '../common/per-path.js'
 import { maskedAclError } from '../common/inherited-acl.js'
+import { refuseSurplusArguments } from '../common/surplus-arguments.js'
 import { addThroughQueue, fetchIsContended, isContended, writersOf } from './counter-queue.js'
 import type { Count } from './counter-queue.js'
 
@@ -499,3 +500,7 @@ class CounterCalls {
     rejectCall(answer, call.znode.session, call.signal, error)
   }
 }
+
+refuseSurplusArguments(Counter.prototype, {
+  rejecting: ['add(n, options)', 'set(value, options)'],
+})

@@ -21,6 +21,7 @@ import { publish } from './topic-publisher.js'
 import { TopicSubscription } from './topic-subscription.js'
 import type { SubscribeOptions, Subscription } from './topic-subscription.js'
 import { MESSAGES } from '../common/znode-names.js'
+import { refuseSurplusArguments } from '../common/surplus-arguments.js'
 
 /**
  * Publish/subscribe (pub/sub) between processes: broadcasts each message to all current
@@ -110,3 +111,8 @@ export class Topic<T = unknown> {
     return new TopicSubscription(this.#session, this.#messages, options ?? {})
   }
 }
+
+refuseSurplusArguments(Topic.prototype, {
+  rejecting: ['publish(value, options)'],
+  throwing: ['subscribe(options)'],
+})
