@@ -14,9 +14,9 @@ import { SharedKeys } from '../recipes/store/shared-keys.js'
 /** The options of the adapters for rate limiters. */
 export interface HitsOptions extends BackendOptions {
   /**
-   * Whether a full store, at `maxKeys` or at its memory limit, forgets its oldest keys, which then
-   * start a new window. Otherwise a new key fails with ZooKeeperError `QUOTA_EXCEEDED`. Enable it
-   * if untrusted users choose the keys, as with IP addresses.
+   * Whether a full store, at `maxKeys` or at its memory limit, forgets the keys with the fewest
+   * hits, which then start a new window. With `false`, a new key fails with ZooKeeperError
+   * `QUOTA_EXCEEDED` instead.
    *
    * @default true if the adapter was given the result of `open`, and otherwise false
    */

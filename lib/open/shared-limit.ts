@@ -1,7 +1,7 @@
 /**
  * `SharedLimit`, the rate limiter behind `shared.limit`: the per-key methods of the recipe
- * `RateLimiter`. By default it evicts the oldest keys when it is full, because untrusted users
- * often choose the keys.
+ * `RateLimiter`. By default it evicts the least used keys when it is full, because untrusted
+ * users often choose the keys.
  */
 import { namedPath } from '../recipes/common/named-paths.js'
 import type { TimeoutOptions } from '../recipes/common/timeouts.js'
@@ -17,7 +17,7 @@ import type { OpenService } from './open-service.js'
  */
 export interface SharedLimitOptions extends Omit<RateLimiterOptions, 'evict'> {
   /**
-   * Whether a full limiter forgets its oldest keys, even busy ones, which then have their whole
+   * Whether a full limiter forgets its least used keys, which then have their whole
    * limit again. With `false`, a new key rejects with ZooKeeperError `QUOTA_EXCEEDED` instead.
    *
    * @default true

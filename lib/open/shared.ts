@@ -215,8 +215,8 @@ export class Shared<S extends Coordinator = Coordinator> {
    * address, in all processes together. The window slides: within any `interval` ms, a key gets at
    * most `limit` points.
    *
-   * By default, a full limiter evicts its oldest keys, so that keys from untrusted users cannot
-   * fill the memory.
+   * By default, a full limiter evicts its least used keys, so that keys from untrusted users
+   * cannot fill the memory.
    *
    * @param name Any string of up to 1,024 characters.
    * @param options Required in the first call for a name in each process, because the options are

@@ -52,7 +52,7 @@ export interface RateLimiterOptions {
    */
   readonly interval: number
   /**
-   * If `consume` has no capacity for more keys, evict the keys that came first, even busy ones.
+   * If `consume` has no capacity for more keys, evict the keys with the fewest points.
    * They then have their whole limit again. Otherwise a new key rejects with `QUOTA_EXCEEDED`.
    *
    * @default false

@@ -15,7 +15,7 @@ export type Convert<T> = (result: Result, key: string) => T
 
 export interface CallOptions extends TimeoutOptions {
   /**
-   * For a `take`: in a full set, the oldest keys are evicted. Other commands request eviction by
+   * For a `take`: in a full set, keys are evicted. Other commands request eviction by
    * their `keyLimit`.
    */
   readonly evicts?: boolean | undefined
@@ -49,6 +49,11 @@ export class Write {
     this.evicts = 'keyLimit' in command ? command.keyLimit.evicts : options.evicts === true
     this.isOfCache = options.isOfCache === true
     this.#convert = convert
+  }
+
+  /** The number of keys beyond which this call evicts. */
+  get maxKeys(): number {
+    return this.evicts && 'keyLimit' in this.command ? this.command.keyLimit.maxKeys : Infinity
   }
 
   settle(result: Result): void {

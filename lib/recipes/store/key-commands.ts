@@ -49,11 +49,19 @@ export interface TakeCommand {
   readonly format?: 2 | undefined
 }
 
+/** If a rate limiter has more than `maxKeys` keys, evicts its least used ones down to 99 %. */
+export interface EvictCommand {
+  readonly kind: 'evict'
+  readonly key: ''
+  readonly maxKeys: number
+}
+
 /** A `ttlMs` of 0 means no expiry. */
 export type Command =
   | SetCommand
   | AddCommand
   | TakeCommand
+  | EvictCommand
   | { readonly kind: 'touch'; readonly key: string; readonly ttlMs: number }
   | { readonly kind: 'delete'; readonly key: string; readonly condition: Condition }
   | { readonly kind: 'clear'; readonly key: '' }
@@ -74,7 +82,7 @@ type Run = readonly [
 
 export type StoredCommands = readonly (Tuple | Run)[]
 
-const NO_LIMIT: KeyLimit = { maxKeys: Infinity, evicts: false }
+export const NO_LIMIT: KeyLimit = { maxKeys: Infinity, evicts: false }
 
 export function encodeCommands(commands: readonly Command[]): StoredCommands {
   const tuples = commands.map(tupleOf)
@@ -122,6 +130,8 @@ function tupleOf(command: Command): Tuple {
     }
     case 'refund':
       return [kind, key, command.count]
+    case 'evict':
+      return [kind, key, command.maxKeys]
     default:
       return unreachable(kind)
   }
@@ -153,6 +163,8 @@ function commandOf(item: Tuple | Run, key: string, value: unknown): Command {
     }
     case 'refund':
       return { kind, key, count: value as number }
+    case 'evict':
+      return { kind, key: '', maxKeys: value as number }
     default:
       throw new TypeError(`no command is named ${JSON.stringify(kind)}`)
   }

@@ -25,13 +25,12 @@ import { checkPoints } from './key-points.js'
 import type { Consumption } from './key-points.js'
 import { Write } from './key-calls.js'
 import type { CallOptions, Convert, Read } from './key-calls.js'
-import { COMMAND_BYTES, bytesAtMost } from './key-commands.js'
-import type { Command } from './key-commands.js'
+import { COMMAND_BYTES, NO_LIMIT, bytesAtMost } from './key-commands.js'
+import type { Command, KeyLimit } from './key-commands.js'
 import { intervalChangeOf, pointsIn } from './key-table.js'
 import type { Result } from './key-table.js'
 import { ResultEviction } from './result-eviction.js'
 import { PendingKeys } from './pending-keys.js'
-import { KEY_UNITS_MAX } from '../../core/base/limits.js'
 import { nameOf } from '../../core/protocol/path.js'
 import { batchIdOf, createBatch, numberOf, syncAhead, useReserve } from './key-znodes.js'
 import type { BatchReply, KeySet } from './key-znodes.js'
@@ -40,12 +39,6 @@ import { INTERRUPTED, ignoring } from '../../app/api/ignored-errors.js'
 import { failureText, log, logQuota } from './key-log.js'
 
 const COMMANDS_MAX = 1000
-
-/**
- * The dummy key that triggers an eviction in a rate limiter. No caller can use this key, because it
- * is too long.
- */
-const NO_KEY = '-'.repeat(KEY_UNITS_MAX + 1)
 
 /**
  * Lets shared-keys.ts delay writes for compactions. Each hook may return a promise to wait for, and
@@ -310,7 +303,7 @@ export class KeyWrites {
     const writes: Write[] = []
     const reads: Read[] = []
     const refusals = this.#copy.capacity.refusals(isFreeing)
-    const bytesMax = payloadBytesOf(session) - 2 * (COMMAND_BYTES + NO_KEY.length)
+    const bytesMax = payloadBytesOf(session) - COMMAND_BYTES
     // During an outage a call with a timeout gets a batch of its own, so that the timeout can
     // cancel that batch.
     const isOutage = session.state !== 'connected'
@@ -409,9 +402,8 @@ export class KeyWrites {
     const ops = opsOf()
     const sentAt = session.clock.wall()
     const replyTo = this.#copy.expect(batchId)
-    // The commands that `#commandsOf` has put in front belong to the first call.
-    const added = commands.length - calls.length
-    const writes = commands.map((_, index) => calls[Math.max(index - added, 0)]!)
+    // A command that `#commandsOf` has appended belongs to the last call.
+    const writes = commands.map((_, index) => calls[Math.min(index, calls.length - 1)]!)
     this.#copy.readOrder.addBatch(batchId, writes)
     const request = new SharedRequest(calls.map(({ answer }) => answer))
     const [created] = await this.#commit(ops, opsOf, request).catch((error: unknown) => {
@@ -435,7 +427,7 @@ export class KeyWrites {
       )
     if (calls.length === 0) return []
     this.last = reply && { position: reply.position, zxid: reply.zxid }
-    if (reply?.results.length === commands.length) return reply.results.slice(-calls.length)
+    if (reply?.results.length === commands.length) return reply.results.slice(0, calls.length)
     const { failure } = this.#copy
     throw outcomeUnknown(
       `the write to ${path} was made, but its result can no longer be read`,
@@ -445,27 +437,27 @@ export class KeyWrites {
 
   /**
    * Returns the commands to write. In a full set, the commands that evict get the number of keys
-   * that fit as their `keyLimit`. So all processes evict the same keys. A `take` has no such field,
-   * so its batch first adds a dummy key with that limit, and deletes the key again.
+   * that fit as their `keyLimit`. So all processes evict the same keys. A rate limiter's batch ends
+   * with an `evict` instead, which spares the keys that are used most.
    */
   #commandsOf(calls: readonly Write[]): Command[] {
     const commands = calls.map(({ command }) => command)
-    const fitting = calls.some(({ evicts }) => evicts)
-      ? this.#copy.capacity.keysThatFit(commands)
-      : undefined
-    if (fitting === undefined) return commands
-    const keyLimit = { maxKeys: fitting, evicts: true }
-    if (this.#keySet.kind === 'store')
-      return commands.map((command) =>
-        'keyLimit' in command && command.keyLimit.evicts && command.keyLimit.maxKeys > fitting
-          ? { ...command, keyLimit }
-          : command,
-      )
-    return [
-      { kind: 'add', key: NO_KEY, amount: 0, ttlMs: 1, keyLimit },
-      { kind: 'delete', key: NO_KEY, condition: 0 },
-      ...commands,
-    ]
+    if (!calls.some(({ evicts }) => evicts)) return commands
+    const { capacity } = this.#copy
+    const fitting = capacity.keysThatFit(commands) ?? Infinity
+    const withLimit = (keyLimit: KeyLimit, above: number): Command[] =>
+      commands.map((command) => {
+        const isAbove =
+          'keyLimit' in command && command.keyLimit.evicts && command.keyLimit.maxKeys > above
+        return isAbove ? { ...command, keyLimit } : command
+      })
+    if (!capacity.isLimit)
+      return fitting === Infinity
+        ? commands
+        : withLimit({ maxKeys: fitting, evicts: true }, fitting)
+    const maxKeys = Math.min(fitting, ...calls.map((call) => call.maxKeys))
+    const unlimited = withLimit(NO_LIMIT, -1)
+    return maxKeys === Infinity ? unlimited : [...unlimited, { kind: 'evict', key: '', maxKeys }]
   }
 
   /**

@@ -214,6 +214,15 @@ test('hits that are taken back were counted, and a count never stays below zero'
   t.is(await one.get('key'), undefined)
 })
 
+test('a flood of other keys frees no blocked key', async (t) => {
+  const [a] = await start(t)
+  const store = new RateLimitStore(a, '/limits', { maxKeys: 20, evict: true })
+  for (let hit = 0; hit < 3; hit += 1) await store.increment('blocked')
+  await Promise.all(Array.from({ length: 200 }, (_, n) => store.increment(`${n}`)))
+  t.like(await store.increment('blocked'), { totalHits: 4 })
+  t.is(new Store(a, '/limits').size, 20)
+})
+
 test('keys of any length and type are counted apart', async (t) => {
   const [a] = await start(t)
   const store = new RateLimitStore(a, '/limits')

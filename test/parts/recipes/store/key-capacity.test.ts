@@ -218,9 +218,9 @@ test('an eviction frees at most twice what its batch adds, down to 99 % of the l
       [{}, 300, added(5), 295],
       [{}, 200, [set('100', 5957)], 196],
       [{}, 200, [set('big', 700_000)], 1],
-      [{ kind: 'limits' }, 200, added(5), 194],
+      [{ kind: 'limits' }, 200, added(5), 198],
       [{ kind: 'limits' }, 200, [set('100', 5957)], undefined],
-      [{ kind: 'limits' }, 300, [set('100', 5957)], 297],
+      [{ kind: 'limits' }, 300, [set('100', 5957)], 296],
       // In the heap, a new key counts as if it had an expiry, so one more is evicted.
       [{ roomBytes: 4e6, othersBytes: 4_250_000 }, 50, added(5), 44],
     ]

@@ -1,5 +1,6 @@
 // The stored format of a key set: names, values, sizes, points and replies.
 import test from 'ava'
+import { decodeCommands } from '../../../../lib/recipes/store/key-commands.js'
 import type { Command } from '../../../../lib/recipes/store/key-commands.js'
 import {
   addBucketedPoints,
@@ -214,6 +215,17 @@ test('a count is never too low, and too high by less than 1 % of the limit', (t)
     )
     t.true(errors.every((error) => error >= 0 && error < limit / 100))
   }
+})
+
+test('`evict` takes the least used keys, then the oldest, and the newest last', (t) => {
+  const order = [4, 3, 2, 1].map((maxKeys) => {
+    const table = new KeyTable()
+    const values = { a: [50, 3], b: 2, c: [5, 9, 50, 1], d: [50, 2], e: 1 }
+    for (const [key, value] of Object.entries(values)) table.load(key, value, 50, '')
+    table.apply(decodeCommands([['evict', '', maxKeys]]), 10, 'v')
+    return [...table.rows.keys()].join('')
+  })
+  t.deepEqual(order, ['abde', 'ade', 'ae', 'e'])
 })
 
 test('a stored key without an interval keeps its expiries, and new points get their own', (t) => {

@@ -121,14 +121,14 @@ test('in a full set, only evicting commands pass, with the number of keys that f
   t.deepEqual(await outcomesOf(store.set('d', 1), cache(4).set('e', 1)), [FULL, true])
 
   const limiter = new RateLimiter(zk, '/l', { limit: 5, interval: 60_000, evict: true })
-  await Promise.all(Array.from('abc', (key) => limiter.consume(key)))
+  await Promise.all(Array.from('abc', (key) => limiter.consume(key, key === 'b' ? 2 : 1)))
   const { copy } = SharedKeys.of(zk, '/l', 'limits')
   override(copy.capacity, { keysThatFit: () => 2 })
   t.like(await Promise.all([limiter.consume('d'), limiter.consume('d')]), [
     { remaining: 4 },
     { remaining: 3 },
   ])
-  t.deepEqual([...copy.table.rows.keys()], ['c', 'd'])
+  t.deepEqual([...copy.table.rows.keys()], ['b', 'd'])
 })
 
 test('keys that overflow the heap are deleted by `clear`, or by a cache that has filled it', async (t) => {

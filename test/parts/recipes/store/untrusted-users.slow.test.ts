@@ -75,12 +75,14 @@ for (const kind of ['replica', 'client'] as const) {
     },
   )
 
-  test.serial(`with \`evict\`, a limiter at a ${kind} forgets its oldest keys`, async (t) => {
+  test.serial(`with \`evict\`, a limiter at a ${kind} forgets its least used keys`, async (t) => {
     const { world, session } = await start(t, kind)
     const limiter = new RateLimiter(session, '/limits', { ...RATE, evict: true })
     const warnings = warningsLike(t, /^the keys of \/limits take/)
+    await limiter.consume('blocked', RATE.limit)
     t.is(await flood((key) => limiter.consume(key), 10_000), 10_000)
-    t.regex((await warnings()).join(), /^[^']*new keys replace the oldest ones$/)
+    t.false((await limiter.consume('blocked')).allowed)
+    t.regex((await warnings()).join(), /^[^']*new keys replace the least used ones$/)
     // A process without a limit of its own has the same keys.
     const elsewhere = await new RateLimiter(await world.join(2), '/limits', RATE).ready()
     for (const each of [await limiter.ready(), elsewhere]) {
