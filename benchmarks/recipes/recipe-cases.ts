@@ -150,8 +150,8 @@ export const CASES: Readonly<Record<string, Case>> = {
       }
     },
   },
-  'singleton, waiters': atOnce(({ recipes, zk, name }) =>
-    recipes.singleton(zk, name, () => Promise.resolve()),
+  'singleton, names that run once': atOnce(({ recipes, zk, name }, index) =>
+    recipes.singleton(zk, `${name}-${index}`, () => Promise.resolve()),
   ),
   'schedule, names that run once': {
     size: 100,

@@ -17,6 +17,7 @@ import { abortable } from '../recipes/common/requests.js'
 import { tolerateBlockedThreads } from '../recipes/common/timeouts.js'
 import type { TimeoutOptions } from '../recipes/common/timeouts.js'
 import { refuseSurplusArguments } from '../recipes/common/surplus-arguments.js'
+import { checkNameIsFree } from '../recipes/jobs/duplicate-names.js'
 import { SCHEDULE_OPTIONS, checkSchedule, schedule } from '../recipes/jobs/schedule.js'
 import type { ScheduleOptions } from '../recipes/jobs/schedule.js'
 import { fetchScheduleState, requestRun } from '../recipes/jobs/schedule-state.js'
@@ -339,7 +340,8 @@ export class Shared<S extends Coordinator = Coordinator> {
    * @param options By default, the time zone is UTC, one run makes up for all missed times, and a
    *   run has no time limit.
    * @returns The handle that stops the schedule in this process.
-   * @throws TypeError (`BAD_ARGUMENTS`) if the name, the expression or another argument is invalid.
+   * @throws TypeError (`BAD_ARGUMENTS`) if the name, the expression or another argument is invalid,
+   *   or this process already runs a schedule with that name.
    * @example
    * ```ts
    * import { open } from 'vivarium'
@@ -365,7 +367,8 @@ export class Shared<S extends Coordinator = Coordinator> {
       ...options,
       onError: (error: unknown) => this.#service.report(error, context),
     }
-    checkSchedule(session, znodeName, expression, job, scheduleOptions)
+    const { cron } = checkSchedule(session, znodeName, expression, job, scheduleOptions)
+    checkNameIsFree({ session, path: `/schedules/${znodeName}`, cron })
     const reporting = reportingAfterAbort(this.#service, context, job)
     return inBackground(this.#service, context, (signal) =>
       schedule(session, znodeName, expression, reporting, { ...scheduleOptions, signal }),
@@ -440,7 +443,8 @@ export class Shared<S extends Coordinator = Coordinator> {
    * @param job Must stop when its signal is aborted. Otherwise it may overlap with the job of the
    *   next process.
    * @returns The handle that stops the job in this process.
-   * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid.
+   * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid, or this object has already
+   *   started a job of this kind with that name.
    * @example
    * ```ts
    * import { once } from 'node:events'
@@ -461,6 +465,7 @@ export class Shared<S extends Coordinator = Coordinator> {
     checkFunction('a job', job)
     const service = this.#service
     const [znodeName, context] = [znodeNameOf(name), { kind: 'singleton', name } as const]
+    checkNameIsFree({ session: service.session, path: `/singletons/${znodeName}` })
     const reporting = reportingAfterAbort(service, context, job)
     const holding: typeof job = async (signal, run) => {
       await reporting(signal, run)
@@ -487,7 +492,8 @@ export class Shared<S extends Coordinator = Coordinator> {
    * @param job Must stop when its signal is aborted, because a shard moves to another process only
    *   after its job has ended.
    * @returns The handle that gives up the shards of this process.
-   * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid.
+   * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid, or this object has already
+   *   started a job of this kind with that name.
    * @example
    * ```ts
    * import { open } from 'vivarium'
@@ -509,6 +515,7 @@ export class Shared<S extends Coordinator = Coordinator> {
     const service = this.#service
     const [znodeName, context] = [znodeNameOf(name), { kind: 'shards', name } as const]
     checkShards(znodeName, count, job)
+    checkNameIsFree({ session: service.session, path: `/shards/${znodeName}` })
     const repeated: typeof job = (signal, run) =>
       retryWithBackoff(service, context, signal, async () => job(signal, run))
     return inBackground(service, context, (signal) =>

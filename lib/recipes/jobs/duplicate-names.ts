@@ -1,31 +1,34 @@
 /**
- * Warns if one thread starts two singletons, schedules or shard sets with the same name. The two
- * calls would act like two processes with the same job, which is rarely intended.
+ * Refuses a second singleton, schedule or shard set with the same name in one thread. The two calls
+ * would act like two processes with the same job, so one of the functions would never run.
  */
-import { warnOnce } from '../../app/api/warning.js'
+import { badArguments } from '../../app/api/arguments.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { ThreadUses } from '../locks/thread-uses.js'
+import type { Cron } from './cron.js'
 
-interface Call {
+interface NamedJob {
   readonly session: Coordinator
   readonly path: string
+  /** The times of a schedule. */
+  readonly cron?: Cron
+}
+
+interface Call extends NamedJob {
   readonly stop: AbortSignal
-  /** The expression and the time zone of a schedule. */
-  readonly times?: string
 }
 
 class NamedCalls extends ThreadUses<Call> {}
 
-/** Calls `run`. The name is in use until `run` ends or `stop` is aborted. */
+/**
+ * Calls `run`. The name is in use until `run` ends, `stop` is aborted or the session ends.
+ *
+ * @throws TypeError (`BAD_ARGUMENTS`) if the name is in use.
+ */
 export async function usingName<T>(call: Call, run: () => Promise<T>): Promise<T> {
   const { session, path } = call
-  const calls = session.origin.context.of(NamedCalls)
-  if (hasDuplicate(calls, call)) {
-    warnOnce(
-      `this process has started ${path} twice. Two calls with one name count as one job, so only one of them gets each turn. Give each job its own name, or stop the first one`,
-    )
-  }
-  const remove = calls.add(session, path, call)
+  if (!call.stop.aborted) checkNameIsFree(call)
+  const remove = session.origin.context.of(NamedCalls).add(session, path, call)
   try {
     return await run()
   } finally {
@@ -33,12 +36,16 @@ export async function usingName<T>(call: Call, run: () => Promise<T>): Promise<T
   }
 }
 
-function hasDuplicate(calls: NamedCalls, { session, path, stop, times }: Call): boolean {
-  if (stop.aborted) return false
-  for (const other of calls.of(session, path) ?? []) {
+/** @throws TypeError (`BAD_ARGUMENTS`) if the name is in use. */
+export function checkNameIsFree({ session, path, cron }: NamedJob): void {
+  for (const other of session.origin.context.of(NamedCalls).of(session, path) ?? []) {
+    if (other.stop.aborted || other.session.endReason !== undefined) continue
+    const hasSameTimes =
+      other.cron?.expression === cron?.expression && other.cron?.timeZone === cron?.timeZone
     // A framework may load a module twice. Each copy then starts the same job in its own session.
-    const isCopy = other.session.jobs !== session.jobs && other.times === times
-    if (!isCopy && !other.stop.aborted) return true
+    if (other.session.jobs !== session.jobs && hasSameTimes) continue
+    throw badArguments(
+      `this process has already started ${path}. Give each job its own name, or stop the first one. For hot reloads, pass the option 'replace' to open or join`,
+    )
   }
-  return false
 }

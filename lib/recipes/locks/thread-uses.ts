@@ -1,7 +1,7 @@
 /**
  * Tracks the current uses of each path, such as the holders of a lock, across all sessions that
- * share a replica or a client in this thread. It serves the warnings about self-deadlocks and
- * duplicate job names.
+ * share a replica or a client in this thread. It serves the warnings about self-deadlocks, and the
+ * refusal of duplicate job names.
  */
 import type { Coordinator } from '../../app/session/coordinator.js'
 

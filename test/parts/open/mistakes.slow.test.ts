@@ -88,47 +88,33 @@ test.serial(
   },
 )
 
-inBoth(
-  test.serial,
-  'two jobs with one name get one warning',
-  async (t, { world, one, two, expire }) => {
-    const warnings = warningsLike(t, /has started .* twice/)
-    const name = nameFor(one)
-    const startJobs = (shared: Shared) => [
-      shared.schedule(name, '0 8 * * *', idle),
-      shared.singleton(name, idle),
-      shared.shards(name, 2, idle),
-    ]
-    const first = startJobs(one)
-    startJobs(two)
-    await world.advance(1000)
-    for (const job of first) void job.stop()
-    startJobs(one)
-    await expire(one)
-    t.deepEqual(await warnings(), [])
-    startJobs(one)
-    startJobs(one)
-    t.deepEqual(pathsIn(await warnings()), [
-      `/schedules/${name}`,
-      `/shards/${name}`,
-      `/singletons/${name}`,
-    ])
-  },
-)
+inBoth(test, 'a second job with one name throws', async (t, { world, one, two, expire }) => {
+  const starts = [
+    (shared: Shared) => shared.schedule('a', '0 8 * * *', idle),
+    (shared: Shared) => shared.singleton('a', idle),
+    (shared: Shared) => shared.shards('a', 2, idle),
+  ]
+  const first = starts.map((startJob) => startJob(one))
+  for (const startJob of starts) startJob(two)
+  await world.advance(1000)
+  for (const job of first) void job.stop()
+  for (const startJob of starts) startJob(one)
+  await expire(one)
+  for (const startJob of starts)
+    t.throws(() => startJob(one), { code: 'BAD_ARGUMENTS', message: /has already started/ })
+})
 
-test.serial(
-  'sessions of one process may repeat a schedule, but only with the same times',
-  async (t) => {
-    const { zk } = await services(t, 'replicas')
-    const warnings = warningsLike(t, /has started .* twice/)
-    for (const hour of [8, 20]) {
-      const shared = await open({ session: await zk.replica.openSession(), onError: idle })
-      shared.schedule('same', '0 8 * * *', idle)
-      shared.schedule('other', `0 ${hour} * * *`, idle)
-    }
-    t.deepEqual(pathsIn(await warnings()), ['/schedules/other'])
-  },
-)
+test('sessions of one process may repeat a schedule, but only with the same times', async (t) => {
+  const { zk } = await services(t, 'replicas')
+  const openAgain = async (): Promise<Shared> =>
+    open({ session: await zk.replica.openSession(), onError: idle })
+  const [first, second] = [await openAgain(), await openAgain()]
+  for (const shared of [first, second]) shared.schedule('same', '0 8 * * *', idle)
+  first.schedule('other', '0 8 * * *', idle)
+  t.throws(() => second.schedule('other', '0 20 * * *', idle), { code: 'BAD_ARGUMENTS' })
+  await first.drain()
+  t.notThrows(() => second.schedule('other', '0 20 * * *', idle))
+})
 
 inBoth(
   test.serial,

@@ -2,6 +2,7 @@
 import { once } from 'node:events'
 import test from 'ava'
 import type { Session } from '../../../../lib/index.js'
+import { Cron } from '../../../../lib/recipes/jobs/cron.js'
 import { usingName } from '../../../../lib/recipes/jobs/duplicate-names.js'
 import {
   fetchScheduleState,
@@ -20,31 +21,42 @@ import { warningsLike } from '../../../support.js'
 
 const untilAbort = (signal: AbortSignal): Promise<unknown> => once(signal, 'abort')
 
-test.serial(
-  'a name gets a warning if it is in use, unless by a copy of the job in another session',
-  async (t) => {
-    const warnings = warningsLike(t, /started \/double-\w+ twice/)
-    const { zk, other } = await oneVoter(t)
-    const stopped = { stop: AbortSignal.abort() }
-    for (const [name, first, second] of [
-      ['same', {}, {}],
-      ['copy', {}, { session: other }],
-      ['times', {}, { session: other, times: 'b' }],
-      ['old', stopped, {}],
-      ['new', {}, stopped],
-    ] as const) {
-      const call = {
-        session: zk,
-        path: `/double-${name}`,
-        stop: new AbortController().signal,
-        times: 'a',
-      }
-      await usingName({ ...call, ...first }, () => usingName({ ...call, ...second }, tick))
-      await usingName(call, tick)
-    }
-    t.deepEqual((await warnings()).join().match(/double-\w+/g), ['double-same', 'double-times'])
-  },
-)
+test('a name in use is refused, unless to a copy of the job in another session', async (t) => {
+  const { zk, other } = await oneVoter(t)
+  const stopped = { stop: AbortSignal.abort() }
+  const cron = new Cron('0 3 * * *', 'UTC')
+  const call = { session: zk, path: '/double', stop: new AbortController().signal, cron }
+  for (const [name, first, second, isRefused] of [
+    ['same', {}, {}, true],
+    ['copy', {}, { session: other }, false],
+    ['times', {}, { session: other, cron: new Cron('0 4 * * *', 'UTC') }, true],
+    ['zone', {}, { session: other, cron: new Cron('0 3 * * *', 'CET') }, true],
+    ['old', stopped, {}, false],
+    ['new', {}, stopped, false],
+  ] as const) {
+    const both = usingName({ ...call, ...first }, () => usingName({ ...call, ...second }, tick))
+    if (isRefused) await t.throwsAsync(both, { code: 'BAD_ARGUMENTS' }, name)
+    else await t.notThrowsAsync(both, name)
+    await usingName(call, tick)
+  }
+})
+
+test('each kind of job refuses its name, until the session of the first job has ended', async (t) => {
+  const { world, zk, other } = await oneVoter(t)
+  const hang = (): Promise<never> => new Promise(() => undefined)
+  const start = (session: Session, expression: string): Promise<unknown>[] => [
+    schedule(session, 'a', expression, hang),
+    singleton(session, 'a', hang),
+    shards(session, 'a', 1, hang),
+  ]
+  void start(zk, '* * * * * *')
+  await world.advance(2000)
+  const refusal = { code: 'BAD_ARGUMENTS', message: /has already started \/\w+\/a\./ }
+  await Promise.all(start(zk, '* * * * * *').map((call) => t.throwsAsync(call, refusal)))
+  await zk.close()
+  await Promise.race([...start(other, '0 3 * * *'), world.advance(1000)])
+  t.like(await fetchScheduleState(other, '/schedules/a'), { expression: '0 3 * * *' })
+})
 
 test.serial(
   'the end of a job gets a warning only if it was neither wanted nor awaited',
