@@ -8,9 +8,14 @@ import { Workers, dir, isWorker, say } from './workers.js'
 
 if (isWorker) {
   const zk = await join({ dir, size: 3, resume: true })
-  await schedule(zk, 'cron', '* * * * * *', (_, { time, token }) => {
-    say({ time: time.getTime(), token })
-  })
+  // By default, a run that the kill cuts off would be repeated.
+  await schedule(
+    zk,
+    'cron',
+    '* * * * * *',
+    (_, { time, token }) => say({ time: time.getTime(), token }),
+    { missed: 'skip' },
+  )
 } else {
   await Workers.run(import.meta.url, async (workers) => {
     const [first] = await workers.until(

@@ -328,9 +328,9 @@ export class Shared<S extends Coordinator = Coordinator> {
    * Runs a cron job: calls `job` at the times of a cron expression, each time in only one of the
    * processes that have made this call.
    *
-   * Each time runs at most once. A run that throws, or whose process dies, is not retried; for
-   * retries, let the job put its work into a queue. Errors and timeouts go to the option `onError`
-   * of `open`.
+   * A run that a crash or a shutdown cuts off counts as missed, so by default it is repeated. A run
+   * that throws is not; for retries, let the job put its work into a queue. Errors and timeouts go
+   * to the option `onError` of `open`.
    *
    * @param name Any string of up to 1,024 characters.
    * @param expression Five fields, or six with the seconds in front. `0 3 * * *` is every day at

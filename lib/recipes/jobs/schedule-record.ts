@@ -56,6 +56,12 @@ export interface EndedRun extends StartedRun {
 
 type LossReason = 'failed' | 'interrupted' | 'missed'
 
+/** A scheduled time whose runs were all cut off, by a crash, a shutdown or a lost session. */
+interface UnfinishedTime {
+  readonly time: number
+  readonly attempts: number
+}
+
 export interface ScheduleRecord {
   readonly expression: string | undefined
   readonly timeZone: string | undefined
@@ -65,6 +71,7 @@ export interface ScheduleRecord {
   readonly running?: StartedRun | undefined
   readonly isRequested?: true | undefined
   readonly lastRun?: EndedRun | undefined
+  readonly unfinished?: UnfinishedTime | undefined
   readonly failures?: number | undefined
   /**
    * Counts the runs without a success, for the metrics. The other fields forget such a run at the
@@ -77,7 +84,7 @@ export interface ScheduleRecord {
  * Parses a record.
  *
  * @param ownerToken The fencing token of the present owner. A run of an earlier owner counts as
- *   failed, and a request to an earlier owner is void.
+ *   failed and cut off, and a request to an earlier owner is void.
  */
 export function parseRecord(data: string, ownerToken: number | undefined): ScheduleRecord {
   const fields = parseFields(data)
@@ -91,17 +98,22 @@ export function parseRecord(data: string, ownerToken: number | undefined): Sched
     running,
     isRequested: (isPresent && fields['isRequested'] === true) || undefined,
     lastRun: parseEndedRun(fields['lastRun']),
+    unfinished: parseUnfinished(fields['unfinished']),
     failures: asNumber(fields['failures']),
     lost: parseLost(fields['lost']),
   }
   if (isPresent || running === undefined) return record
-  return withEnd(record, { ...running, error: INTERRUPTED })
+  return withEnd(record, { ...running, error: INTERRUPTED }, true)
 }
 
-export function withEnd(record: ScheduleRecord, run: EndedRun): ScheduleRecord {
+export function withEnd(record: ScheduleRecord, run: EndedRun, isCutOff = false): ScheduleRecord {
   const [error, stack] = [run.error, run.stack].map((text) => text?.slice(0, TEXT_UNITS_MAX))
   const failures = error === undefined ? 0 : (record.failures ?? 0) + 1
-  const ended = { ...record, running: undefined, lastRun: { ...run, error, stack }, failures }
+  const { time } = run
+  const attempts = record.unfinished?.time === time ? record.unfinished.attempts + 1 : 1
+  const unfinished = isCutOff && !run.byHand ? { time, attempts } : undefined
+  const lastRun = { ...run, error, stack }
+  const ended = { ...record, running: undefined, lastRun, unfinished, failures }
   if (error === undefined) return ended
   return withLost(ended, run.duration === undefined ? 'interrupted' : 'failed', 1)
 }
@@ -180,6 +192,11 @@ function parseEndedRun(value: unknown): EndedRun | undefined {
   if (run === undefined) return undefined
   const { duration, error, stack } = value as Fields
   return { ...run, duration: asNumber(duration), error: asString(error), stack: asString(stack) }
+}
+
+function parseUnfinished(value: unknown): UnfinishedTime | undefined {
+  const { time, attempts } = (value ?? {}) as Fields
+  return typeof time === 'number' && typeof attempts === 'number' ? { time, attempts } : undefined
 }
 
 function parseLost(value: unknown): ScheduleRecord['lost'] {

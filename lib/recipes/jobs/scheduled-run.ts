@@ -34,8 +34,8 @@ const OVERDUE_MS = 30_000
  */
 export interface ScheduledRun<S extends Coordinator = DefaultSession> extends SingletonRun<S> {
   /**
-   * The time for which this run was scheduled, or the start of a manual run. No two runs have the
-   * same `time`.
+   * The time for which this run was scheduled, or the start of a manual run. Two runs have the
+   * same `time` only if the first was cut off, and the second makes up for it.
    */
   readonly time: Date
 }
@@ -64,8 +64,10 @@ export interface JobPlan {
   readonly signal: AbortSignal | undefined
 }
 
-interface Result {
+export interface RunResult {
   readonly run: EndedRun
+  /** True if the job has thrown after it was told to stop, unless by its timeout. */
+  readonly isCutOff?: boolean
   /** Calls `onError`, which may throw. */
   readonly report?: (() => void) | undefined
 }
@@ -76,7 +78,7 @@ export async function runJob(
   ownership: JobOwnership,
   started: StartedRun,
   token: number,
-): Promise<Result> {
+): Promise<RunResult> {
   const { path, job, onError, timeoutMs, signal: callerSignal } = plan
   const { session } = ownership
   const [ending, over] = [new AbortController(), new AbortController()]
@@ -133,8 +135,9 @@ export async function runJob(
   const stack = isError(error) && typeof error.stack === 'string' ? error.stack : undefined
   // An error after an abort is not reported, because throwing is a normal way for an aborted job to
   // stop.
-  const report = ending.signal.aborted ? undefined : () => onError(error, thisRun)
-  return { run: { ...run, error: explain(error), stack }, report }
+  const isCutOff = ending.signal.aborted
+  const report = isCutOff ? undefined : () => onError(error, thisRun)
+  return { run: { ...run, error: explain(error), stack }, isCutOff, report }
 }
 
 /**

@@ -65,8 +65,12 @@ export class Endless {
       shards: shards(zk, 'parts', SHARDS, (signal, run) =>
         this.#own(`shard ${run.shard}`, signal, () => run.held),
       ),
-      schedule: schedule(zk, 'seconds', '* * * * * *', (_, { time }) =>
-        journal.note('time', time.toISOString()),
+      schedule: schedule(
+        zk,
+        'seconds',
+        '* * * * * *',
+        (_, { time }) => journal.note('time', time.toISOString()),
+        { missed: 'skip' },
       ),
       consume: this.#consume(zk),
       campaign: this.#lead(zk),

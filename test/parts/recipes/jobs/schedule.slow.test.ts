@@ -1,4 +1,4 @@
-// `schedule`: each time of a cron expression has at most one run, in one process of all.
+// `schedule`: each time of a cron expression runs in one process of all.
 import test from 'ava'
 import { schedule } from '../../../../lib/recipes/index.js'
 import type { ScheduledRun, ScheduleOptions } from '../../../../lib/recipes/index.js'

@@ -1,6 +1,6 @@
 /**
- * `schedule`: no time has two runs, runs never overlap, and tokens grow. With some seeds, wall
- * clocks are wrong for a while.
+ * `schedule`: only the latest run is repeated, by another owner and at most four times. Runs never
+ * overlap, and tokens grow. With some seeds, wall clocks are wrong for a while.
  */
 import { schedule } from '../../../../lib/recipes/index.js'
 import type { ScheduledRun } from '../../../../lib/recipes/index.js'
@@ -19,16 +19,20 @@ export const scheduleProperty: Property<Coordinator> = {
   start: (trial) => {
     const running = new Set<ScheduledRun<Coordinator>>()
     const hasSteps = trial.dice.chance(0.5)
-    const times = new Set<number>()
+    const attempts = new Map<number, number>()
     let newest = { time: 0, token: 0 }
+    let latest: ScheduledRun<Coordinator> | undefined
     const begin = (run: ScheduledRun<Coordinator>): void => {
       const [time, { token }] = [run.time.getTime(), run]
-      if (times.has(time)) trial.fail(`the time ${time} has two runs`)
+      const attempt = (attempts.get(time) ?? 0) + 1
+      const isRepeatable = time === newest.time && latest?.held === false && attempt <= 5
+      if (attempt > 1 && !isRepeatable) trial.fail(`the time ${time} has ${attempt} runs`)
       if (time < newest.time && !hasSteps) {
         trial.fail(`the time ${time} has a run after that of ${newest.time}`)
       }
       if (token <= newest.token) trial.fail(`fence: token ${token} came after ${newest.token}`)
-      times.add(time)
+      attempts.set(time, attempt)
+      latest = run
       newest = { time, token }
       running.add(run)
     }
