@@ -7,6 +7,7 @@ import { codeOf, isError, isPromise, reasonOf } from '../core/base/kind.js'
 import { TTL_MS_MAX } from '../core/protocol/retention.js'
 import { EXTENSION } from '../recipes/common/timeouts.js'
 import type { CallLimits } from '../recipes/common/timeouts.js'
+import type { CallOptions } from '../recipes/store/key-calls.js'
 import { Store, checkConsistency } from '../recipes/store/store.js'
 import type { StoreConsistency } from '../recipes/store/store.js'
 import { checkDuration, checkInteger } from '../app/api/arguments.js'
@@ -55,6 +56,8 @@ export interface Opened<T> {
   readonly store: Store<T>
   /** The same keys, with the option `consistency`. */
   readonly reader: Store<T>
+  /** The options of `store`, for calls that bypass it. */
+  readonly options: CallOptions
   /** Throws during a long outage, if the adapter was given the result of `open`. */
   readonly checkEnsemble: () => void
   /** Lets `open` learn of an outage from a call that times out. */
@@ -98,6 +101,7 @@ export class Backend<T> {
       return {
         session,
         store,
+        options: { maxKeys, evicts, ...limits },
         reader:
           consistency === undefined
             ? store

@@ -1,6 +1,6 @@
 /**
  * Counts the hits of each key in a window that begins with its first hit. That is what the rate
- * limiters of Express, Fastify and NestJS expect of a store: they compare the count with a limit of
+ * limiters of Express and Fastify expect of a store: they compare the count with a limit of
  * their own, which may differ for each request.
  */
 import { createHash } from 'node:crypto'
@@ -38,11 +38,6 @@ const PLAIN_UNITS_MAX = 200
 export class Hits {
   readonly #backend: Backend<number>
   /**
-   * The number of running subtractions and resets, by key; `undefined` stands for all keys. The
-   * counts in this process's memory may not include them yet.
-   */
-  readonly #lowering = new Map<string | undefined, number>()
-  /**
    * The number of hits, by key, that have waited for a promise in `#barriers` and are now being
    * written. A sync that began before they were sent does not show them.
    */
@@ -73,39 +68,20 @@ export class Hits {
     this.#backend = new Backend(session, path, options, options?.evict ?? 'inServices')
   }
 
-  /**
-   * Counts a hit, and resolves with the key's window.
-   *
-   * @param ceiling From this count on, further hits make no difference to the caller. So they are
-   *   answered from memory, and not written.
-   */
-  add(key: string, windowMs: number, ceiling: number = Infinity): Promise<Window> {
+  /** Counts a hit, and resolves with the key's window. */
+  add(key: string, windowMs: number): Promise<Window> {
     return this.#backend.run((opened) => {
       const storedKey = storedKeyOf(key)
-      const add = (): Promise<Window> => this.#add(opened, storedKey, windowMs, ceiling)
+      const add = (): Promise<Window> => this.#add(opened, storedKey, windowMs)
       const barrier = this.#barrierOf(storedKey)
       if (barrier === undefined) return add()
       this.#delayedWindowMs = windowMs
       return barrier.then(() => counted(this.#delayed, storedKey, add))
-    }, true)
+    })
   }
 
-  async #add(
-    { session, store, checkEnsemble }: Opened<number>,
-    key: string,
-    windowMs: number,
-    ceiling: number,
-  ): Promise<Window> {
-    const { copy } = SharedKeys.of(session, store.path, 'store')
-    copy.capacity.isLimit = true
-    // A large store loads its keys in slices. A read meanwhile would load all at once, but a write
-    // waits for the load.
-    const isLoading = copy.loadInSlices() !== undefined
-    const known = isLoading ? undefined : windowOf(store, key)
-    const isLowered = this.#lowering.has(key) || this.#lowering.has(undefined)
-    if (known !== undefined && known.count >= ceiling && !isLowered)
-      return { ...known, count: known.count + 1 }
-    checkEnsemble()
+  async #add({ session, store }: Opened<number>, key: string, windowMs: number): Promise<Window> {
+    SharedKeys.of(session, store.path, 'store').copy.capacity.isLimit = true
     const count = await store.add(key, 1, { ttl: storeTtlOf(windowMs) })
     return { count: Math.max(count, 1), leftMs: windowOf(store, key)?.leftMs ?? 0 }
   }
@@ -116,7 +92,7 @@ export class Hits {
    */
   subtract(key: string): Promise<Window | undefined> {
     const storedKey = storedKeyOf(key)
-    return this.#lower(storedKey, async (store) => {
+    return this.#backend.run(async ({ store }) => {
       const barrier = this.#barrierOf(storedKey)
       // The key has no hit in memory, but another process may have counted one. So this call syncs
       // first.
@@ -152,15 +128,9 @@ export class Hits {
     await this.#backend.run(({ store }) => store.touch(storedKeyOf(key), options))
   }
 
-  /** Replaces the key's count, and sets the remaining time of its window. */
-  async set(key: string, count: number, leftMs: number): Promise<void> {
-    const options = { ttl: storeTtlOf(leftMs) }
-    await this.#backend.run(({ store }) => store.set(storedKeyOf(key), count, options))
-  }
-
   async reset(key: string): Promise<void> {
     const storedKey = storedKeyOf(key)
-    await this.#lower(storedKey, async (store) => {
+    await this.#backend.run(async ({ store }) => {
       const barrier = this.#barrierOf(storedKey)
       if (barrier !== undefined) await barrier
       for (const sent of this.#subtractions)
@@ -170,7 +140,7 @@ export class Hits {
   }
 
   resetAll(): Promise<void> {
-    return this.#lower(undefined, async (store) => {
+    return this.#backend.run(async ({ store }) => {
       const barriers = [...this.#barriers.values()]
       this.#barriers.clear()
       if (barriers.length > 0) await this.#setBarrier(undefined, Promise.all(barriers))
@@ -189,11 +159,6 @@ export class Hits {
     })
     this.#barriers.set(key, barrier)
     return barrier
-  }
-
-  /** Runs a write that lowers a count. Meanwhile, hits of that key are not refused from memory. */
-  #lower<R>(key: string | undefined, work: (store: Store<number>) => Promise<R>): Promise<R> {
-    return counted(this.#lowering, key, () => this.#backend.run(({ store }) => work(store)))
   }
 }
 
@@ -222,7 +187,7 @@ function windowOf(store: Store<number>, key: string): Window | undefined {
  * The libraries pass on any result of a `keyGenerator`, also a number. A hashed key is longer than
  * all plain ones.
  */
-function storedKeyOf(key: unknown): string {
+export function storedKeyOf(key: unknown): string {
   const text = String(key)
   if (text.length <= PLAIN_UNITS_MAX) return text
   const hash = createHash('sha256').update(text, 'utf16le').digest('base64url')

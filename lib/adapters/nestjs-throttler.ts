@@ -1,7 +1,15 @@
 /// <reference types="node" preserve="true" />
 /** The entry point of `vivarium/adapters/nestjs-throttler`: one count of hits for all processes. */
-import { checkOptions } from '../app/api/arguments.js'
-import { Hits } from './hits.js'
+import { checkBoolean, checkOptions } from '../app/api/arguments.js'
+import { refusalError } from '../app/api/refusal.js'
+import type { Command } from '../recipes/store/key-commands.js'
+import { BLOCKED_POINTS } from '../recipes/store/key-points.js'
+import type { Consumption } from '../recipes/store/key-points.js'
+import { pointsIn } from '../recipes/store/key-table.js'
+import { SharedKeys } from '../recipes/store/shared-keys.js'
+import { Backend, storeTtlOf } from './backend.js'
+import type { Opened } from './backend.js'
+import { storedKeyOf } from './hits.js'
 import type { HitsOptions } from './hits.js'
 import type { SessionSource } from './target.js'
 
@@ -14,7 +22,7 @@ export type ThrottlerStoreOptions = HitsOptions
 export interface ThrottlerRecord {
   /** The number of hits in the window. It stays at `limit + 1` while the key is blocked. */
   totalHits: number
-  /** The seconds until the window ends, or until the block ends if the key is blocked. */
+  /** The seconds until the oldest hit expires, or until the block ends if the key is blocked. */
   timeToExpire: number
   /** Whether the key has exceeded its limit, so that the request is refused. */
   isBlocked: boolean
@@ -23,18 +31,12 @@ export interface ThrottlerRecord {
 }
 
 /**
- * The count that a key has while it is blocked. It is above every real limit, so a block also holds
- * if the limit changes.
- */
-const BLOCKED = 2 ** 50
-
-/**
  * A storage for `@nestjs/throttler` 6 that counts the hits of all processes together, in place of
  * Redis. Pass it as the option `storage` of `ThrottlerModule`. One object serves all named
  * throttlers, and each of them has its own counts.
  *
- * Unlike the library's own storage, it uses fixed windows: a key's hits expire together, `ttl` ms
- * after the first one. So up to twice the limit can pass around the end of a window.
+ * As in the library's own storage, the window slides: each hit counts for `ttl` ms. With
+ * `evict: false`, concurrent hits of new keys can exceed `maxKeys`.
  *
  * @example
  * ```ts
@@ -50,7 +52,7 @@ const BLOCKED = 2 ** 50
  * ```
  */
 export class ThrottlerStore {
-  readonly #hits: Hits
+  readonly #backend: Backend<never>
 
   /**
    * Creates the storage. It can be used at once.
@@ -65,7 +67,8 @@ export class ThrottlerStore {
   constructor(session: SessionSource, path: string, options?: ThrottlerStoreOptions) {
     // The throttler has no reads, and so no option `consistency`.
     checkOptions(options, { maxKeys: true, timeout: true, evict: true })
-    this.#hits = new Hits(session, path, options)
+    checkBoolean('evict', options?.evict)
+    this.#backend = new Backend(session, path, options, options?.evict ?? 'inServices')
   }
 
   /**
@@ -80,17 +83,56 @@ export class ThrottlerStore {
     blockDuration: number,
     throttlerName: string,
   ): Promise<ThrottlerRecord> {
-    const counterKey = JSON.stringify([throttlerName, key])
-    const { count, leftMs } = await this.#hits.add(counterKey, ttl, Math.min(limit, BLOCKED))
-    const isBlocked = count > limit || count >= BLOCKED
-    const startsBlock = isBlocked && count < BLOCKED && blockDuration > 0
-    if (startsBlock) await this.#hits.set(counterKey, BLOCKED, blockDuration)
-    const seconds = Math.ceil((startsBlock ? blockDuration : leftMs) / 1000)
-    return {
-      totalHits: isBlocked ? limit + 1 : count,
-      timeToExpire: seconds,
-      isBlocked,
-      timeToBlockExpire: isBlocked ? seconds : 0,
-    }
+    const storedKey = storedKeyOf(JSON.stringify([throttlerName, key]))
+    const max = Math.min(limit, BLOCKED_POINTS - 1)
+    return this.#backend.run((opened) => countHit(opened, storedKey, ttl, max, blockDuration), true)
+  }
+}
+
+async function countHit(
+  { session, store: { path }, options, checkEnsemble }: Opened<never>,
+  key: string,
+  ttlMs: number,
+  limit: number,
+  blockMs: number,
+): Promise<ThrottlerRecord> {
+  const keys = SharedKeys.of(session, path, 'limits')
+  const { writes, copy } = keys
+  const { evicts = false, maxKeys = Infinity } = options
+  keys.expectLocalReads()
+  keys.use(evicts)
+  const write = <R>(command: Command): Promise<R> => {
+    checkEnsemble()
+    return writes.submit(command, (result) => result as R, options)
+  }
+  const rows = evicts || maxKeys === Infinity ? undefined : copy.tryRead()?.rows
+  if (rows !== undefined && rows.size >= maxKeys && !rows.has(key))
+    throw refusalError({
+      code: 'QUOTA_EXCEEDED',
+      message: `${path} is full: 'maxKeys' is ${maxKeys}`,
+    })
+
+  const intervalMs = storeTtlOf(ttlMs)
+  const take: Command = { kind: 'take', key, count: 1, limit, intervalMs, format: 2 }
+  const { allowed, remaining, retryAfter } =
+    writes.refusalOf(take) ?? (await write<Consumption>(take))
+  const points = pointsIn(copy.tryRead()?.rows.get(key))
+  if (allowed) {
+    const leftMs = Math.max((points[0] ?? Infinity) - copy.now(), 0)
+    const timeToExpire = Math.ceil(Math.min(leftMs, intervalMs) / 1000)
+    return { totalHits: limit - remaining, timeToExpire, isBlocked: false, timeToBlockExpire: 0 }
+  }
+  let leftMs = retryAfter === Infinity ? intervalMs : retryAfter
+  if (points[1] === BLOCKED_POINTS) leftMs = Math.max(points[0]! - copy.now(), 1)
+  else if (blockMs > 0) {
+    leftMs = storeTtlOf(blockMs)
+    await write({ kind: 'block', key, ttlMs: leftMs })
+  }
+  const seconds = Math.ceil(leftMs / 1000)
+  return {
+    totalHits: limit + 1,
+    timeToExpire: seconds,
+    isBlocked: true,
+    timeToBlockExpire: seconds,
   }
 }

@@ -41,6 +41,7 @@ export async function start(
   })
   SharedKeys.sweepChildren(session, '/stores', 'store')
   SharedKeys.sweepChildren(session, '/adapters', 'store')
+  SharedKeys.sweepChildren(session, '/adapters', 'limits')
   SharedKeys.sweepChildren(session, '/limits', 'limits')
   const { timeout, onError, clone } = options
   const name = nameOf(deployment)

@@ -19,6 +19,8 @@ export interface CallOptions extends TimeoutOptions {
    * their `keyLimit`.
    */
   readonly evicts?: boolean | undefined
+  /** For a `take` that evicts: the number of keys that may stay. */
+  readonly maxKeys?: number | undefined
   /**
    * True if the calling object has the option `evict`. Its deletions may then empty a set that
    * overflows the heap.
@@ -30,6 +32,8 @@ export class Write {
   readonly command: Command
   readonly answer: BatchedCall<unknown>
   readonly evicts: boolean
+  /** The number of keys beyond which this call evicts. */
+  readonly maxKeys: number
   readonly isOfCache: boolean
   /** The write's number in `ReadOrder`, and its entry in `PendingKeys`. */
   serial = 0
@@ -47,13 +51,10 @@ export class Write {
     this.command = command
     this.answer = answer
     this.evicts = 'keyLimit' in command ? command.keyLimit.evicts : options.evicts === true
+    const maxKeys = 'keyLimit' in command ? command.keyLimit.maxKeys : options.maxKeys
+    this.maxKeys = this.evicts ? (maxKeys ?? Infinity) : Infinity
     this.isOfCache = options.isOfCache === true
     this.#convert = convert
-  }
-
-  /** The number of keys beyond which this call evicts. */
-  get maxKeys(): number {
-    return this.evicts && 'keyLimit' in this.command ? this.command.keyLimit.maxKeys : Infinity
   }
 
   settle(result: Result): void {

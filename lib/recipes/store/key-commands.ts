@@ -56,12 +56,20 @@ export interface EvictCommand {
   readonly maxKeys: number
 }
 
+/** Replaces a key's points with `BLOCKED_POINTS` for `ttlMs`, unless it is already blocked. */
+export interface BlockCommand {
+  readonly kind: 'block'
+  readonly key: string
+  readonly ttlMs: number
+}
+
 /** A `ttlMs` of 0 means no expiry. */
 export type Command =
   | SetCommand
   | AddCommand
   | TakeCommand
   | EvictCommand
+  | BlockCommand
   | { readonly kind: 'touch'; readonly key: string; readonly ttlMs: number }
   | { readonly kind: 'delete'; readonly key: string; readonly condition: Condition }
   | { readonly kind: 'clear'; readonly key: '' }
@@ -118,6 +126,7 @@ function tupleOf(command: Command): Tuple {
     case 'add':
       return [kind, key, command.amount, command.ttlMs, encodeLimit(command.keyLimit)]
     case 'touch':
+    case 'block':
       return [kind, key, command.ttlMs]
     case 'delete':
       return [kind, key, command.condition]
@@ -152,6 +161,7 @@ function commandOf(item: Tuple | Run, key: string, value: unknown): Command {
     case 'add':
       return { kind, key, amount: value as number, ttlMs: first, keyLimit: decodeLimit(second) }
     case 'touch':
+    case 'block':
       return { kind, key, ttlMs: value as number }
     case 'delete':
       return { kind, key, condition: value as Condition }

@@ -39,6 +39,9 @@ const BUCKETS = 16
 /** Merged points count too long, so a merged pair has at most 1/`PARTS` of the limit. */
 const PARTS = 100
 
+/** The points of a blocked key. A block holds also if the limit rises. */
+export const BLOCKED_POINTS: number = 2 ** 50
+
 /**
  * Decides whether `wanted` points fit into the limit, without changing `points`. If they fit, the
  * result counts them as consumed.

@@ -45,6 +45,32 @@ test('a throttler blocks the first hit beyond its limit, also if the limit then 
   t.like(await store.increment('k', 9900, 1, 1, 'a'), { totalHits: 1, isBlocked: false })
 })
 
+test('a throttler passes no more than its limit around the end of a window', async (t) => {
+  const ensemble = await world(t, { size: 1 })
+  const store = new ThrottlerStore(await ensemble.join(1, { resume: true }), '/hits')
+  const passing = async (count: number): Promise<number> => {
+    const hits = Array.from({ length: count }, () => store.increment('k', 1000, 5, 1000, 'a'))
+    return (await Promise.all(hits)).filter(({ isBlocked }) => !isBlocked).length
+  }
+  t.is(await passing(1), 1)
+  await ensemble.advance(900)
+  t.is(await passing(4), 4)
+  await ensemble.advance(200)
+  t.is(await passing(5), 1)
+})
+
+test('a throttler at maxKeys keeps its blocked keys, or refuses new ones', async (t) => {
+  const zk = await (await world(t, { size: 1 })).join(1, { resume: true })
+  const [evicting, refusing] = [true, false].map((evict) => {
+    const store = new ThrottlerStore(zk, `/${evict}`, { maxKeys: 2, evict })
+    return (key: string) => store.increment(key, HOUR_MS, 1, HOUR_MS, 'a')
+  })
+  for (const key of 'aabcd') await evicting!(key)
+  t.like([await evicting!('a'), await evicting!('b')], [{ isBlocked: true }, { isBlocked: false }])
+  for (const key of 'aba') await refusing!(key)
+  await t.throwsAsync(refusing!('c'), { code: 'QUOTA_EXCEEDED' })
+})
+
 test('a Fastify route counts refused hits with each option, and routes count apart', async (t) => {
   const ensemble = await world(t, { size: 1 })
   const root = new (createStore(await ensemble.join(1, { resume: true }), '/hits'))({})
