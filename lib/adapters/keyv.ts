@@ -28,7 +28,7 @@ export interface KeyvStoreOptions extends BackendOptions, ConsistencyOptions {
    * or at its memory limit. Reads do not count as use. Without eviction, the write of a new key
    * fails with ZooKeeperError `QUOTA_EXCEEDED`.
    *
-   * @default true if `maxKeys` is given, and otherwise false
+   * @default true
    */
   readonly evict?: boolean | undefined
 }
@@ -133,13 +133,7 @@ export class KeyvStore extends EventEmitter {
       evict: true,
       consistency: true,
     })
-    const {
-      maxKeys,
-      timeout,
-      consistency,
-      sync = true,
-      evict = maxKeys !== undefined,
-    } = options ?? {}
+    const { maxKeys, timeout, consistency, sync = true, evict = true } = options ?? {}
     checkBoolean('sync', sync)
     checkBoolean('evict', evict)
     if (consistency !== undefined && options?.sync !== undefined)
@@ -196,8 +190,8 @@ export class KeyvStore extends EventEmitter {
    * @param ttl The time to live in ms. `undefined`, 0, `Infinity` and `NaN` mean no expiry, and a
    *   negative number deletes the key.
    * @throws TypeError (`BAD_ARGUMENTS` or `DATA_TOO_LARGE`) if the value is invalid.
-   * @throws ZooKeeperError `QUOTA_EXCEEDED` if the store is full, or a `TimeoutError` during an
-   *   outage.
+   * @throws ZooKeeperError `QUOTA_EXCEEDED` if the store is full and `evict` is `false`, or a
+   *   `TimeoutError` during an outage.
    */
   async set(key: string, value: unknown, ttl?: number): Promise<boolean> {
     const prefixedKey = this.#prefix + key

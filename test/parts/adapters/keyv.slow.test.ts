@@ -75,7 +75,7 @@ for (const version of [5, 6]) {
 test.serial('a full store loses the old value of a key that cannot grow', async (t) => {
   const [a, , world] = await start(t)
   const warnings = warningsLike(t, /cache \/k has failed: it is full/)
-  const store = new KeyvStore(a, '/k')
+  const store = new KeyvStore(a, '/k', { evict: false })
   await store.set('grows', 'old')
   for (const { view } of insideOf(world).replicas.values())
     Object.defineProperty(view, 'stateLimitBytes', { value: 10_000_000 })
@@ -161,6 +161,15 @@ test.serial('failed writes warn once a minute', async (t) => {
     counts.push((await warnings()).length)
   }
   t.deepEqual(counts, [1, 1, 2])
+})
+
+test.serial('a cache that has filled its memory evicts its oldest keys', async (t) => {
+  const [a, , world] = await start(t)
+  const store = new KeyvStore(a, '/k')
+  for (const { view } of insideOf(world).replicas.values())
+    Object.defineProperty(view, 'stateLimitBytes', { value: 10_000_000 })
+  for (let key = 0; key < 12; key += 1) await store.set(`${key}`, LARGE.slice(300_000))
+  t.deepEqual(await store.hasMany(['0', '11']), [false, true])
 })
 
 test.serial('with evict: false, a cache refuses a key beyond maxKeys', async (t) => {

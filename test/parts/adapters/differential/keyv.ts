@@ -113,7 +113,8 @@ function libraryOf(Class: Foreign): Library<Settings, Call> {
     }),
     async open(settings, _, target) {
       const caches = NAMESPACES.map((namespace) => {
-        const store = target ? new KeyvStore(target.zk, target.path) : new Map()
+        // Intended: with eviction, a write moves its key to the end of `iterator`.
+        const store = target ? new KeyvStore(target.zk, target.path, { evict: false }) : new Map()
         return new Class({ ...settings, store, namespace, throwOnErrors: true })
       })
       return async (call) => {
