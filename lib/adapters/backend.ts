@@ -4,6 +4,7 @@
  * `open`, calls also fail fast during an outage.
  */
 import { codeOf, isError, isPromise, reasonOf } from '../core/base/kind.js'
+import { DEFAULT_TIME_BUDGET } from '../core/base/time-budget.js'
 import { TTL_MS_MAX } from '../core/protocol/retention.js'
 import { EXTENSION } from '../recipes/common/timeouts.js'
 import type { CallLimits } from '../recipes/common/timeouts.js'
@@ -31,7 +32,7 @@ export interface BackendOptions {
    * outage. A write that has not been sent by then is never sent, but one that has may still take
    * effect.
    *
-   * @default The `timeout` of `open` if the adapter was given its result, and otherwise 10000.
+   * @default The `timeout` of `open` if the adapter was given its result, and otherwise 5000.
    */
   readonly timeout?: number | undefined
 }
@@ -64,7 +65,6 @@ export interface Opened<T> {
   readonly watch: <R>(result: R | Promise<R>) => R | Promise<R>
 }
 
-const TIMEOUT_MS = 10_000
 const TIMER_MS_MAX = 2 ** 31 - 1
 
 export class Backend<T> {
@@ -77,14 +77,11 @@ export class Backend<T> {
   /** The calls that wait for that first load, in order. */
   readonly #waitingForLoad = new Set<() => void>()
 
-  /**
-   * @param evict `'inServices'` means: evict only if the adapter was given the result of `open`.
-   */
   constructor(
     source: SessionSource,
     pathOrName: string,
     { maxKeys, timeout: timeoutMs, consistency }: BackendOptions & ConsistencyOptions = {},
-    evict: boolean | 'inServices' = false,
+    evicts: boolean = false,
   ) {
     checkTarget(source, pathOrName)
     checkConsistency(consistency)
@@ -92,8 +89,7 @@ export class Backend<T> {
     if (maxKeys !== undefined) checkInteger('maxKeys', maxKeys, Number.MAX_SAFE_INTEGER)
     const open = (settled: Source): Opened<T> => {
       const { session, path, service } = targetOf(settled, pathOrName)
-      const timeout = timeoutMs ?? service?.timeoutMs ?? TIMEOUT_MS
-      const evicts = evict === 'inServices' ? service !== undefined : evict
+      const timeout = timeoutMs ?? service?.timeoutMs ?? DEFAULT_TIME_BUDGET.callTimeoutMs
       const extension = timeoutMs === undefined ? service?.extension : undefined
       const limits: CallLimits = { timeout, [EXTENSION]: extension }
       const options = { maxKeys, evict: evicts, ...limits }

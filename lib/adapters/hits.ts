@@ -18,7 +18,7 @@ export interface HitsOptions extends BackendOptions {
    * hits, which then start a new window. With `false`, a new key fails with ZooKeeperError
    * `QUOTA_EXCEEDED` instead.
    *
-   * @default true if the adapter was given the result of `open`, and otherwise false
+   * @default true
    */
   readonly evict?: boolean | undefined
 }
@@ -65,7 +65,7 @@ export class Hits {
   ) {
     checkOptions(options, { maxKeys: true, timeout: true, evict: true, consistency: true })
     checkBoolean('evict', options?.evict)
-    this.#backend = new Backend(session, path, options, options?.evict ?? 'inServices')
+    this.#backend = new Backend(session, path, options, options?.evict ?? true)
   }
 
   /** Counts a hit, and resolves with the key's window. */

@@ -68,7 +68,7 @@ export class ThrottlerStore {
     // The throttler has no reads, and so no option `consistency`.
     checkOptions(options, { maxKeys: true, timeout: true, evict: true })
     checkBoolean('evict', options?.evict)
-    this.#backend = new Backend(session, path, options, options?.evict ?? 'inServices')
+    this.#backend = new Backend(session, path, options, options?.evict ?? true)
   }
 
   /**

@@ -1,7 +1,6 @@
 /**
  * `SharedLimit`, the rate limiter behind `shared.limit`: the per-key methods of the recipe
- * `RateLimiter`. By default it evicts the least used keys when it is full, because untrusted
- * users often choose the keys.
+ * `RateLimiter`.
  */
 import { namedPath } from '../recipes/common/named-paths.js'
 import type { TimeoutOptions } from '../recipes/common/timeouts.js'
@@ -15,15 +14,7 @@ import type { OpenService } from './open-service.js'
  * The options of {@link Shared.limit}: each key gets at most `limit` points within any `interval`
  * ms.
  */
-export interface SharedLimitOptions extends Omit<RateLimiterOptions, 'evict'> {
-  /**
-   * Whether a full limiter forgets its least used keys, which then have their whole
-   * limit again. With `false`, a new key rejects with ZooKeeperError `QUOTA_EXCEEDED` instead.
-   *
-   * @default true
-   */
-  readonly evict?: boolean | undefined
-}
+export interface SharedLimitOptions extends RateLimiterOptions {}
 
 /**
  * A sliding-window rate limiter that counts for each key, in all processes together. Get it from
@@ -43,8 +34,7 @@ export class SharedLimit {
   constructor(service: OpenService, name: string, options: SharedLimitOptions | undefined) {
     this.path = namedPath('limits', name)
     this.#service = service
-    const limiterOptions = { ...options, evict: options?.evict ?? true } as RateLimiterOptions
-    this.#limiter = new RateLimiter(service.session, this.path, limiterOptions)
+    this.#limiter = new RateLimiter(service.session, this.path, options as RateLimiterOptions)
   }
 
   /**

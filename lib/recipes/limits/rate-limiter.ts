@@ -52,10 +52,10 @@ export interface RateLimiterOptions {
    */
   readonly interval: number
   /**
-   * If `consume` has no capacity for more keys, evict the keys with the fewest points.
-   * They then have their whole limit again. Otherwise a new key rejects with `QUOTA_EXCEEDED`.
+   * Whether a full limiter forgets its least used keys, which then have their whole limit again.
+   * With `false`, `consume` rejects a new key with ZooKeeperError `QUOTA_EXCEEDED` instead.
    *
-   * @default false
+   * @default true
    */
   readonly evict?: boolean | undefined
 }
@@ -70,7 +70,11 @@ export const RATE_LIMITER_OPTIONS: OptionSet<RateLimiterOptions> = {
  * Options for tools that do not know a limiter's real ones. With this object, `peek` counts each
  * point until its stored expiry.
  */
-export const ANY_RATE: RateLimiterOptions = { limit: Number.MAX_SAFE_INTEGER, interval: 1 }
+export const ANY_RATE: RateLimiterOptions = {
+  limit: Number.MAX_SAFE_INTEGER,
+  interval: 1,
+  evict: false,
+}
 
 /**
  * A distributed rate limiter with a sliding window, for all processes together. It has two uses,
@@ -138,7 +142,7 @@ export class RateLimiter {
     this.path = path
     this.#session = session
     this.#rate = { path, limit, intervalMs: interval }
-    this.#evicts = evict === true
+    this.#evicts = evict !== false
     this.#isAnyRate = options === ANY_RATE
   }
 
@@ -178,8 +182,8 @@ export class RateLimiter {
    * @param points An integer of at least 0. Default: 1. More points than `limit` are always
    *   refused.
    * @throws TypeError (`BAD_ARGUMENTS`) if the key or the points are invalid.
-   * @throws ZooKeeperError `QUOTA_EXCEEDED` if there is no capacity for a new key, unless `evict`
-   *   is set.
+   * @throws ZooKeeperError `QUOTA_EXCEEDED` if there is no capacity for a new key, and `evict` is
+   *   `false`.
    */
   consume(key: string, points = 1, options?: TimeoutOptions): Promise<Consumption> {
     return attempt(() => {

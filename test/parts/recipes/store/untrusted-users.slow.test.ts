@@ -58,7 +58,7 @@ for (const kind of ['replica', 'client'] as const) {
         /^the keys of \/limits take 1.\d MiB of the heap; their limit is 1.4 MiB/,
       )
       const late = warningsLike(t, /^\/limits is full and refuses new keys/)
-      const limiter = new RateLimiter(session, '/limits', RATE)
+      const limiter = new RateLimiter(session, '/limits', { ...RATE, evict: false })
       await limiter.consume('regular')
       const keys = await flood((key) => limiter.consume(key))
       t.true(keys > 3000 && keys < 5000, `${keys} keys`)
@@ -75,9 +75,9 @@ for (const kind of ['replica', 'client'] as const) {
     },
   )
 
-  test.serial(`with \`evict\`, a limiter at a ${kind} forgets its least used keys`, async (t) => {
+  test.serial(`a full limiter at a ${kind} forgets its least used keys`, async (t) => {
     const { world, session } = await start(t, kind)
-    const limiter = new RateLimiter(session, '/limits', { ...RATE, evict: true })
+    const limiter = new RateLimiter(session, '/limits', RATE)
     const warnings = warningsLike(t, /^the keys of \/limits take/)
     await limiter.consume('blocked', RATE.limit)
     t.is(await flood((key) => limiter.consume(key), 10_000), 10_000)
@@ -94,7 +94,7 @@ for (const kind of ['replica', 'client'] as const) {
 
 test.serial('further hits of untrusted users do not lock the present users out', async (t) => {
   const { world, session } = await start(t, 'replica')
-  const limiter = new RateLimiter(session, '/limits', { ...RATE, limit: 100 })
+  const limiter = new RateLimiter(session, '/limits', { ...RATE, limit: 100, evict: false })
   await limiter.consume('regular')
   const keys = await flood((key) => limiter.consume(key))
   for (let round = 0; round < 10; round++) {
