@@ -11,58 +11,51 @@ const SETS_MAX = 1000
 const NAMES_BYTES_MAX = 4 * 1024 * 1024
 /** The estimated overhead of a name, in addition to its characters. */
 const NAME_BYTES = 100
+/** The number of names without options that are remembered. To forget one loses no option. */
+const PLAIN_NAMES_MAX = 1000
 
-/**
- * The options of a name. `validate` can be replaced, because a program may pass a new function with
- * each call.
- */
+/** The options of a name's first use. */
 export interface Declaration<Options> {
-  /**
-   * The serialized options, for comparison. It is equal for options that differ only in their
-   * `validate` function or schema.
-   */
+  /** The serialized options without `validate`, for comparison. */
   readonly text: string
-  options: (Options & ValidateOptions<unknown>) | undefined
+  readonly options: (Options & ValidateOptions<unknown>) | undefined
 }
 
 export class RememberedOptions<Options> {
-  /** True once a name was dropped because a limit was reached. */
+  /** True once a name with options was dropped because a limit was reached. */
   hasForgotten = false
   readonly #byName = new Map<string, Declaration<Options>>()
   /** The sets by their `validate`, and then by their text. */
   readonly #sets = new Map<unknown, Map<string, Declaration<Options>>>()
   #setCount = 0
+  #plainCount = 0
   #namesBytes = 0
 
-  has(name: string): boolean {
-    return this.#byName.has(name)
-  }
-
-  /** Returns a copy, because other names share the original. */
   get(name: string): Declaration<Options> | undefined {
-    const declaration = this.#byName.get(name)
-    return declaration && { ...declaration }
+    return this.#byName.get(name)
   }
 
   /**
-   * A name that is stored is never evicted; new names are dropped instead. That favours the names
-   * that a program declares at startup.
+   * Adds a name that is not stored. A stored name is never evicted; new names are dropped instead.
+   * That favours the names that a program declares at startup.
    */
-  set(name: string, { text, options }: Declaration<Options>): void {
-    const byText = this.#sets.get(options?.validate)
-    const shared = byText?.get(text)
-    const declaration = shared ?? { text, options }
-    if (!this.has(name)) {
-      if (shared !== undefined && this.#namesBytes < NAMES_BYTES_MAX)
-        this.#namesBytes += NAME_BYTES + 2 * name.length
-      else if (shared === undefined && this.#setCount < SETS_MAX) {
-        this.#setCount += 1
-        this.#sets.set(options?.validate, (byText ?? new Map()).set(text, declaration))
-      } else {
-        this.hasForgotten = true
-        return
-      }
+  set(name: string, declaration: Declaration<Options>): void {
+    const { text, options } = declaration
+    if (options === undefined) {
+      if (this.#plainCount++ < PLAIN_NAMES_MAX) this.#byName.set(name, declaration)
+      return
     }
-    this.#byName.set(name, declaration)
+    const byText = this.#sets.get(options.validate)
+    const shared = byText?.get(text)
+    if (shared !== undefined && this.#namesBytes < NAMES_BYTES_MAX)
+      this.#namesBytes += NAME_BYTES + 2 * name.length
+    else if (shared === undefined && this.#setCount < SETS_MAX) {
+      this.#setCount += 1
+      this.#sets.set(options.validate, (byText ?? new Map()).set(text, declaration))
+    } else {
+      this.hasForgotten = true
+      return
+    }
+    this.#byName.set(name, shared ?? declaration)
   }
 }

@@ -61,12 +61,17 @@ const SETTINGS_OPTIONS = { ...without(CONFIG_OPTIONS, 'resume'), clone: true } a
  *
  * **Names.** A name is any string of up to 1,024 characters (UTF-16 code units), and needs no
  * creation. The same name returns the same object, so you can call `shared.queue(name)` in each
- * request. A call with other options returns another object for the same data, and a call without
- * options uses those that the name had last. For each kind of object, 1,000 different sets of
- * options and about 30,000 short names are remembered. So if names come from data, pass the options
- * in each call. Beyond those limits, a call without options warns. Each new function or schema
- * makes a different set, but a call that differs only in `validate` replaces the validator of the
- * existing object, for the values that it has not read yet.
+ * request.
+ *
+ * **Options.** A name keeps the options of its first use in this object. A later call gets those
+ * that it leaves out, and throws `BAD_ARGUMENTS` if it adds or changes one. Only another
+ * `consistency`, another `clone`, or a `validate` in place of the first one is allowed: that call
+ * returns a separate object for the same data, and does not affect other calls. A validator that is
+ * written inside the call is a new one each time, so define it once.
+ *
+ * For each kind of object, 1,000 different sets of options and about 30,000 short names are
+ * remembered. Beyond those limits, a call without options throws for a name that is not remembered.
+ * So if names come from data, pass the options in each call, or `{}` for none.
  *
  * **Timeouts.** A call that the ensemble (the processes that replicate the data) does not answer
  * rejects after the option `timeout` of `open`, 5,000 ms by default. The error is a `TimeoutError`
@@ -159,9 +164,8 @@ export class Shared<S extends Coordinator = Coordinator> {
    *
    * @param name Any string of up to 1,024 characters. The store needs no creation.
    * @param options By default, keys never expire, values are not checked, and a full store refuses
-   *   new keys. Different options give a new object for the same keys, and a call without options
-   *   gets the name's latest ones. So keep both objects if you use one name with two values of
-   *   `consistency`.
+   *   new keys. A name keeps the options of its first use, but a call with another `consistency`
+   *   returns a separate object for the same keys.
    * @throws TypeError (`BAD_ARGUMENTS`) if the name or an option is invalid.
    * @example
    * ```ts

@@ -14,9 +14,10 @@ const cart = (): Cart => ({ items: ['tea'] })
 inBoth(test, 'with `clone`, a change to a read value reaches nobody else', async (t, { one }) => {
   const defaults = cart()
   for (const validate of [undefined, (): Cart => ({ ...defaults })]) {
-    const store = one.store<Cart>('s', { clone: true, validate })
+    const name = validate ? 'checked' : 'plain'
+    const store = one.store<Cart>(name, { clone: true, validate })
     const recipe = new Store<Cart>(one.zk, store.path, { clone: true, validate })
-    const settings = await one.settings<Cart>('s', { initial: cart(), clone: true, validate })
+    const settings = await one.settings<Cart>(name, { initial: cart(), clone: true, validate })
     await store.set('k', cart())
     t.true(Object.isFrozen(new Store(one.zk, store.path).get('k')))
     const reads = [
@@ -95,6 +96,6 @@ test('`clone` of open is a default, and must be a boolean', async (t) => {
   }
   const [clone, refusal] = ['yes' as never, { code: 'BAD_ARGUMENTS', message: /'clone'/ }]
   t.throws(() => one.store('s', { clone }), refusal)
-  await t.throwsAsync(one.settings('s', { initial: 0, clone }), refusal)
+  await t.throwsAsync(one.settings('t', { initial: 0, clone }), refusal)
   await t.throwsAsync(open({ session: one.zk, clone }), refusal)
 })

@@ -5,7 +5,7 @@ import { setImmediate } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { RateLimitStore } from '../../../lib/adapters/express-rate-limit.js'
-import { encodeName } from '../../../lib/index.js'
+import { encodeName, open } from '../../../lib/index.js'
 import type { StandardSchema } from '../../../lib/index.js'
 import { Lock, Store } from '../../../lib/recipes/index.js'
 import { codeOf, namesIn, watchesOf } from '../recipes/support.js'
@@ -83,18 +83,18 @@ test('the classes meet a name at the path that the manual gives', async (t) => {
   t.deepEqual([namesIn(zk, '/adapters'), namesIn(zk, '/own').length], [['a%2Fb'], 1])
 })
 
-test('the same name gives the same object, until its options differ', async (t) => {
+test('the same name gives the same object, and refuses other options', async (t) => {
   const { one } = await services(t, 'replicas')
   const rate = () => ({ limit: 5, interval: 1000 })
-  const settings = () => one.settings('s', { initial: { a: 1 }, validate: (value) => value })
+  const settings = () => one.settings('s', { initial: { a: 1 } })
   t.is(one.queue('a'), one.queue('a'))
   t.not(one.queue('a'), one.queue('b'))
   t.is(await settings(), await settings())
   const limit = one.limit('a', rate())
   t.true(limit === one.limit('a', rate()) && limit === one.limit('a'))
   t.is(one.store('b', { ttl: 5 }), one.store('b', {}))
-  t.like(await one.limit('a', { ...rate(), limit: 9 }).consume('k'), { remaining: 8 })
-  t.like(await limit.consume('k'), { remaining: 3 })
+  t.throws(() => one.limit('a', { ...rate(), limit: 9 }), { code: 'BAD_ARGUMENTS' })
+  t.like(await limit.consume('k'), { remaining: 4 })
   t.throws(() => one.limit('unknown'), { code: 'BAD_ARGUMENTS', message: /'limit'/ })
   t.throws(() => one.store('a', { tll: 5 } as object), { message: "unknown option 'tll'" })
 })
@@ -119,10 +119,10 @@ test.serial('10,000 names keep their options, and none gets those of another', a
     await one.settings(initial.user, { initial })
   }
   await collect()
-  one.store('s0', { ttl: 1000, validate: () => false })
-  await collect()
-  t.is(await codeOf(one.store('s0').set('k', { to: 'Ann' })), 'BAD_DATA')
+  const strict = one.store('s0', { ttl: 1000, validate: () => false })
+  t.is(await codeOf(strict.set('k', { to: 'Ann' })), 'BAD_DATA')
   for (const [name, to, seconds] of [
+    ['s0', 'ann', 1],
     ['s9999', 'ann', 1],
     ['late', 'Ann', 5],
   ] as const) {
@@ -133,27 +133,19 @@ test.serial('10,000 names keep their options, and none gets those of another', a
   t.deepEqual((await one.settings('u0')).value, { user: 'u0' })
 })
 
-test.serial(
-  'a name whose options have found no free space warns, also after a collection',
-  async (t) => {
-    const { one } = await services(t, 'replicas', { size: 1 })
-    const warned: string[] = []
-    const onWarning = ({ message }: Error): void => {
-      if (message.includes('as long as its object')) warned.push(message.split(' ')[0]!)
-    }
-    process.on('warning', onWarning)
-    t.teardown(() => process.off('warning', onWarning))
-    one.store('plain')
-    for (let n = 1; n <= 1001; n++) one.store(`s${n}`, { ttl: n })
-    for (let n = 0; n < 2500; n++) one.topic(`${n}`.padEnd(1000), { validate: mailSchema })
-    one.topic('last', { validate: mailSchema })
-    await collect()
-    for (const name of ['s1000', 's1001', 's1001']) one.store(name, {})
-    one.topic('last')
-    await setImmediate()
-    t.deepEqual(warned, ['"s1001"', '"last"'])
-  },
-)
+test.serial('a name whose options have found no free space needs them in each call', async (t) => {
+  const { one } = await services(t, 'replicas', { size: 1 })
+  one.store('plain')
+  for (let n = 1; n <= 1001; n++) one.store(`s${n}`, { ttl: n })
+  for (let n = 0; n < 2500; n++) one.topic(`${n}`.padEnd(1000), { validate: mailSchema })
+  one.topic('last', { validate: mailSchema })
+  await collect()
+  const refusal = { code: 'BAD_ARGUMENTS', message: /needs its options in each call/ }
+  t.throws(() => one.store('s1001'), refusal)
+  t.throws(() => one.topic('last'), refusal)
+  t.throws(() => one.store('plain', { ttl: 1 }), { message: /had no option 'ttl'/ })
+  t.notThrows(() => [one.store('plain'), one.store('s1000'), one.store('new', {})])
+})
 
 test.serial('names that are no longer used keep no watch and no znode', async (t) => {
   const { world, one, zk } = await services(t, 'replicas', { size: 1 })
@@ -237,7 +229,8 @@ inBoth(test, 'a stored value that is invalid is reported, and never used', async
     errors.toSorted(),
     ['queue q', 'settings s', 'store s', 'topic t'].map((start) => `${start}: BAD_DATA`),
   )
-  t.is(await codeOf(two.settings('s', { ...options, initial: { to: 'bo' } })), 'BAD_DATA')
+  const later = await open({ session: two.zk })
+  t.is(await codeOf(later.settings('s', { ...options, initial: { to: 'bo' } })), 'BAD_DATA')
 })
 
 test('a full limiter of an adapter evicts, unless its option forbids that', async (t) => {

@@ -9,7 +9,6 @@ import { RememberedOptions } from '../../../lib/open/remembered-options.js'
 import { checkSecondPass, frozen, validated } from '../../../lib/open/validation.js'
 import { ensemble } from '../../../lib/testing/index.js'
 import type { Ensemble } from '../../../lib/testing/index.js'
-import { warningsOf } from '../recipes/fake-session.js'
 
 const nothing = (): void => undefined
 
@@ -28,46 +27,53 @@ async function alone(
   return { world, shared, errors }
 }
 
-test('a name keeps its object while its options differ at most in validate', (t) => {
-  type Options = { initial?: unknown; validate?: unknown }
-  const objects = new NamedObjects(
-    { initial: true, validate: true },
+type Options = { initial?: unknown; validate?: unknown; consistency?: string }
+
+function namedObjects() {
+  return new NamedObjects(
+    { initial: true, validate: true, consistency: true },
     (_, options: Options | undefined, check) => ({ object: { options, check } }),
   )
+}
+
+test('a name keeps the options of its first use, and a contradiction throws', (t) => {
+  const objects = namedObjects()
   const initial = [1]
-  const first = objects.get('a', { initial, validate: () => 'old' })
+  const first = objects.get('a', { initial })
   initial.push(2)
-  for (const options of [undefined, {}, { initial: [1], validate: () => 'new' }])
-    t.is(objects.get('a', options), first)
-  t.deepEqual([first.options?.initial, first.check(0)], [[1], 'new'])
-  const others = [[1], { a: 1 }, { a: 2 }, 1, '1'].map((value) =>
-    objects.get('a', { initial: value }),
-  )
-  t.is(new Set([first, ...others]).size, 6)
-  const plain = objects.get('plain', undefined)
-  const warnings = (name: string): string => warningsOf(() => objects.get(name, undefined)).join()
-  for (let at = 1; at < 1000; at++) objects.get(String(at), { initial: at })
-  t.is(warnings('b'), '')
-  objects.get('dropped', { initial: 1000 })
-  t.deepEqual([warnings('999'), warnings('plain'), plain.options], ['', '', undefined])
-  t.regex(warnings('dropped'), /^"dropped" is used without options\. .* Pass them in each call$/)
-  t.is(warnings('c'), '')
+  for (const options of [undefined, {}, { initial: [1] }]) t.is(objects.get('a', options), first)
+  objects.get('plain', undefined)
+  for (const [name, options, message] of [
+    ['a', { initial }, /^the first use of "a" had another value of the option 'initial'/],
+    ['a', { validate: nothing }, /^the first use of "a" had no option 'validate'/],
+    ['plain', { initial }, /^the first use of "plain" had no option 'initial'/],
+  ] as const)
+    t.throws(() => objects.get(name, options), { code: 'BAD_ARGUMENTS', message })
+  t.deepEqual(objects.get('a', undefined).options, { initial: [1] })
 })
 
-test('names that share their options are remembered up to 4 MiB, and can still change', (t) => {
+test('another validator or consistency applies only to the object of its call', (t) => {
+  const objects = namedObjects()
+  const [refuse, local] = [() => false, { consistency: 'local' }]
+  const first = objects.get('a', { initial: 1, validate: () => true })
+  const strict = objects.get('a', { validate: refuse })
+  t.throws(() => strict.check(0), { code: 'BAD_DATA' })
+  t.is(objects.get('a', { validate: refuse }), strict)
+  t.like(objects.get('a', local).options, { initial: 1, consistency: 'local' })
+  t.is(objects.get('a', local), objects.get('a', local))
+  t.is(objects.get('a', undefined), first)
+  t.is(first.check(0), 0)
+})
+
+test('names that share their options are remembered up to 4 MiB', (t) => {
   const remembered = new RememberedOptions<object>()
   // Each name after the first counts as 2 KiB.
   const nameOf = (at: number): string => String(at).padEnd(974)
-  for (let at = 0; at <= 2049; at++) remembered.set(nameOf(at), { text: 'a', options: undefined })
+  for (let at = 0; at <= 2049; at++) remembered.set(nameOf(at), { text: 'a', options: {} })
   t.deepEqual(
-    [remembered.has(nameOf(2048)), remembered.has(nameOf(2049)), remembered.hasForgotten],
-    [true, false, true],
+    [remembered.get(nameOf(2048))?.text, remembered.get(nameOf(2049)), remembered.hasForgotten],
+    ['a', undefined, true],
   )
-  for (const text of ['b', 'a']) {
-    remembered.set(nameOf(1), { text, options: undefined })
-    remembered.get(nameOf(1))!.options = {}
-    t.deepEqual(remembered.get(nameOf(1)), { text, options: undefined })
-  }
 })
 
 test('the error of a validator says why, with the first five issues of a schema', (t) => {
@@ -168,7 +174,8 @@ test('each method of an object of open passes on its signal', async (t) => {
 
 test('the listings and filters of a queue get validated values', async (t) => {
   const { world, shared, errors } = await alone(t)
-  for (const n of [0, 1, 2, 3]) await shared.queue('q').put(n, { id: String(n) })
+  const unchecked = (await open({ session: shared.zk, connect: undefined })).queue('q')
+  for (const n of [0, 1, 2, 3]) await unchecked.put(n, { id: String(n) })
   const queue = shared.queue<number>('q', { validate: (n) => n !== 0 && 10 * Number(n) })
   const waiting = async (): Promise<unknown[]> => {
     const values = []

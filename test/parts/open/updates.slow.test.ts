@@ -162,7 +162,8 @@ test('a refinement of zod that throws gives BAD_DATA, unlike an asynchronous one
     cause,
   })
   cause = new Error('Encountered Promise during synchronous parse. Use .parseAsync() instead.')
-  await t.throwsAsync(one.store('s').set('k', 1), { message: /must be synchronous/ })
+  const store = one.store('s', { validate: likeZod })
+  await t.throwsAsync(store.set('k', 1), { message: /must be synchronous/ })
 })
 
 inBoth(test, 'changes of a ConfigSet keep their order, and travel together', async (t, { one }) => {
