@@ -12,15 +12,20 @@ const TEXT_UNITS_MAX = 10_000
  */
 const INNER_UNITS_MAX = 1000
 const DEPTH_MAX = 8
-/** The number of entries that are shown of one list or object. */
+/** The number of entries that are shown of one list. */
 const ENTRIES_MAX = 20
 /** The number of objects that are shown in all. */
 const OBJECTS_MAX = 100
+/**
+ * The only fields that are shown of an object without a message. Others can hold secrets: the
+ * response of an HTTP client refers to the headers of its request.
+ */
+const SHOWN_FIELDS = ['code', 'status', 'statusCode', 'statusText', 'errors', 'cause']
 
 /**
  * Returns the message of a thrown value, followed by its `code` and the errors that it wraps,
- * unless the message contains them. A value without a message is shown with its properties. Never
- * throws.
+ * unless the message contains them. An object without a message is shown by its code or status.
+ * Never throws.
  */
 export function explain(thrown: unknown): string {
   return cut(textOf(thrown, 0, new Set()), TEXT_UNITS_MAX)
@@ -68,12 +73,9 @@ function errorText(
 function objectText(value: object, inner: (part: unknown) => string): string {
   if (ArrayBuffer.isView(value)) return `(${value.byteLength} bytes)`
   const own = ownText(value)
-  if (own !== undefined && read(value, 'code') === undefined) return cut(own, TEXT_UNITS_MAX)
-  // A class may define these three as getters, which `Object.keys` does not list.
-  const known = ['code', 'errors', 'cause'].filter((key) => read(value, key) !== undefined)
-  const keys = [...new Set([...known, ...Object.keys(value)])]
-  const entry = (key: string): string => `${cut(key, INNER_UNITS_MAX)}: ${inner(read(value, key))}`
-  const entries = keys.length === 0 ? '{}' : `{ ${listOf(keys, entry)} }`
+  const keys = SHOWN_FIELDS.filter((key) => read(value, key) !== undefined)
+  if (keys.length === 0) return cut(own ?? 'an object without a message', TEXT_UNITS_MAX)
+  const entries = `{ ${keys.map((key) => `${key}: ${inner(read(value, key))}`).join(', ')} }`
   return own === undefined ? entries : `${cut(own, INNER_UNITS_MAX)} ${entries}`
 }
 

@@ -22,9 +22,12 @@ test('the code, the cause and the errors are kept', (t) => {
   )
 })
 
-test('an object without a message is shown with its properties', (t) => {
-  t.is(explain({ status: 402, body: { code: 'late' } }), '{ status: 402, body: { code: late } }')
-  t.is(explain(Object.assign(Object.create(null), { a: 1n })), '{ a: 1 }')
+test('an object without a message is shown by its code or status, and by no other field', (t) => {
+  const response = { status: 403, config: { headers: { Authorization: 'Bearer secret' } } }
+  t.is(explain(response), '{ status: 403 }')
+  t.is(explain(new Error('no sync', { cause: response })), 'no sync (cause: { status: 403 })')
+  t.is(explain(Object.assign(Object.create(null), { code: 1n })), '{ code: 1 }')
+  t.is(explain({ password: 'secret' }), 'an object without a message')
 })
 
 test('the text is bounded, and a long message leaves room for the cause', (t) => {
@@ -33,10 +36,10 @@ test('the text is bounded, and a long message leaves room for the cause', (t) =>
   t.regex(long, /^xxx.*the disk is full/)
   t.regex(explain(new AggregateError(Array.from({ length: 1000 }, String))), /and 980 more/)
   const endless = (): object => ({
-    get left() {
+    get cause() {
       return endless()
     },
-    get right() {
+    get errors() {
       return endless()
     },
   })

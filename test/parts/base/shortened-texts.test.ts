@@ -5,7 +5,7 @@ import { explain } from '../../../lib/core/base/explanation.js'
 
 test('thrown bytes are explained by their number, and a list by its first twenty items', (t) => {
   const zeros = (length: number) => Array.from({ length }, () => 0)
-  t.is(explain({ body: new Uint16Array(3) }), '{ body: (6 bytes) }')
+  t.is(explain({ cause: new Uint16Array(3) }), '{ cause: (6 bytes) }')
   t.is(explain(zeros(20)), `[${zeros(20).join(', ')}]`)
   t.is(explain(zeros(21)), `[${zeros(20).join(', ')}, and 1 more]`)
 })
@@ -24,7 +24,6 @@ test('an explanation has 10,000 characters, each inner text 1000, and all detail
     [long, cut(10_000)],
     [new Error(long), cut(10_000)],
     [[long, new Error(long)], `[${cut(1000)}, ${cut(1000)}]`],
-    [{ [long]: {} }, `{ ${cut(1000)}: {} }`],
     [Object.create({ toString: () => long, code: 7 }), `${cut(1000)} { code: 7 }`],
     [
       new AggregateError(
@@ -39,8 +38,8 @@ test('an explanation has 10,000 characters, each inner text 1000, and all detail
 
 test('an explanation goes eight levels deep, shows 100 objects, and omits empty details', (t) => {
   t.is(explain([[[[[[[[[1, []]]]]]]]]]), '[[[[[[[[[1, …]]]]]]]]]')
-  const lists = Array.from({ length: 5 }, () => Array.from({ length: 19 }, () => ({})))
-  t.regex(explain(lists), /^[^…]+\{\}, …\]\]$/)
+  const lists = Array.from({ length: 5 }, () => Array.from({ length: 19 }, () => []))
+  t.regex(explain(lists), /^[^…]+\[\], …\]\]$/)
   t.is(explain({ message: '', code: null, errors: [], error: 'unrelated' }), 'Error')
   t.is(explain(Object.create({ errors: [1], cause: 2 })), '{ errors: [1], cause: 2 }')
 })

@@ -184,8 +184,7 @@ for (const order of [
     t.deepEqual([fake.exits, fake.warnings], [[7], []])
   })
 
-const broken = () =>
-  Promise.reject({ [Symbol.for('nodejs.util.inspect.custom')]: () => 'a  \n  b\nc' })
+const broken = () => Promise.reject({ message: 'a  \n  b\nc', password: 'secret' })
 const late = (ms: number) => [`the cleanup of gracefulShutdown has not finished within ${ms} ms`]
 const failed = ['an error during the shutdown: a b c']
 for (const [what, session, options, ms, warnings] of [
