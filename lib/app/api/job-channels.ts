@@ -23,8 +23,8 @@ export interface PutContext {
   readonly key: string | undefined
   /**
    * Propagates a trace context. What subscribers write here at the `start` of a put is stored with
-   * the item, if its JSON has at most 1,024 characters. Each attempt of the job gets it back, in
-   * any process.
+   * the item, and each attempt of the job gets it back, in any process. A field that would take its
+   * JSON beyond 1,024 characters is left out, and `traceparent` has precedence.
    */
   readonly carrier: Carrier
   /** The value with which the call has resolved. */

@@ -247,14 +247,12 @@ export function checkPut(
     throw badArguments("option 'replace' needs the option 'id'")
   const idMarker = id === undefined ? undefined : idMarkerOf(id)
   const keyPrefix = key === undefined ? undefined : keyPrefixOf(key)
-  const carrierLength = carrier === undefined ? 0 : JSON.stringify(carrier).length
   const metadata = {
     id: isHashed(idMarker) ? id : undefined,
     key: isHashed(keyPrefix) ? key : undefined,
     attempts,
     retryDelay,
-    carrier:
-      carrierLength > '{}'.length && carrierLength <= CARRIER_LENGTH_MAX ? carrier : undefined,
+    carrier: carrier && storedCarrierOf(carrier),
   }
   return {
     priority,
@@ -271,6 +269,21 @@ export function checkPut(
     isTemporary,
     signal,
   }
+}
+
+/**
+ * Returns the fields of a carrier that fit; `undefined` if there are none. `traceparent` comes
+ * first, so that a large `baggage` cannot cut the job off its trace.
+ */
+function storedCarrierOf(carrier: Carrier): Carrier | undefined {
+  let stored: Carrier | undefined
+  for (const name of new Set(['traceparent', ...Object.keys(carrier)])) {
+    const value = carrier[name]
+    if (value === undefined) continue
+    const more = { ...stored, [name]: value }
+    if (JSON.stringify(more).length <= CARRIER_LENGTH_MAX) stored = more
+  }
+  return stored
 }
 
 /**

@@ -194,6 +194,12 @@ test('a job has metadata only for what its name cannot hold', (t) => {
   t.is(put({}, { ab: a }).metadata, undefined)
 })
 
+test('a carrier that is too large keeps its traceparent, and the other fields that fit', (t) => {
+  const trace = { traceparent: 'p'.repeat(55), tracestate: 's' }
+  for (const baggage of ['x'.repeat(1000), 'x'.repeat(8192)])
+    t.deepEqual(put({}, { baggage, ...trace }).metadata?.carrier, trace)
+})
+
 test('the value of a schedule and the progress of a job may fill their limits', async (t) => {
   const { queue } = await oneVoter(t)
   t.true(await queue.schedule('a'.repeat(999), EVERY, Buffer.alloc(262_144)))
