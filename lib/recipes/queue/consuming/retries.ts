@@ -19,6 +19,7 @@ import { fetchZnode } from '../../common/reads.js'
 import type { Znode } from '../../common/reads.js'
 import { lastingReserveOps } from '../../common/reserve.js'
 import type { Claim } from '../index/claim.js'
+import { DELAY_MS_MAX } from '../index/delay-scheduler.js'
 import { multiOverQuota } from '../index/full-quota.js'
 import { QueueIndex } from '../index/queue-index.js'
 import {
@@ -59,8 +60,8 @@ const SESSION_RESERVED_FAILURES = 300
  *
  * @param attempt The number of the attempt that has just failed, from 1.
  * @param error What that attempt has thrown.
- * @returns The ms until the next attempt. A negative time counts as 0, and more than an hour as an
- *   hour. If the function throws or returns no number, `onError` gets that error, and the default
+ * @returns The ms until the next attempt. A negative time counts as 0, and the longest one is 3,650
+ *   days. If the function throws or returns no number, `onError` gets that error, and the default
  *   backoff applies.
  */
 export type RetryDelay = (attempt: number, error: unknown) => number
@@ -178,8 +179,7 @@ function overrideMsOf(
 }
 
 function checkCustomDelay(ms: unknown): number {
-  if (typeof ms === 'number' && !Number.isNaN(ms))
-    return Math.min(Math.max(ms, 0), RETRY_DELAY_MS_MAX)
+  if (typeof ms === 'number' && !Number.isNaN(ms)) return Math.min(Math.max(ms, 0), DELAY_MS_MAX)
   // The rejection of an async function must not end the process.
   Promise.resolve(ms).catch(ignoring('call the function of retryDelay'))
   throw badArguments(`the function 'retryDelay' must return a number of ms, not ${describe(ms)}`)

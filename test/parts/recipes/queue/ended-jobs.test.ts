@@ -250,7 +250,14 @@ test('crashes make a dead letter only if the latest was alone, and its error cou
 
 test("a computed backoff is bounded, and gives way to the job's own or to the default", async (t) => {
   const { world, queue } = await oneVoter(t)
-  const delays: Record<string, unknown> = { long: Infinity, nan: NaN, text: '5', own: 1, fit: 700 }
+  const delays: Record<string, unknown> = {
+    long: Infinity,
+    day: 86_400_000,
+    nan: NaN,
+    text: '5',
+    own: 1,
+    fit: 700,
+  }
   const errors: string[] = []
   for (const id of Object.keys(delays))
     await queue.put(id, { id, retryDelay: id === 'own' ? 900 : undefined })
@@ -263,7 +270,14 @@ test("a computed backoff is bounded, and gives way to the job's own or to the de
   const waits = []
   for await (const { id, dueAt, failedAt } of queue.list('delayed'))
     waits.push(`${id} ${Number(dueAt) - Number(failedAt)}`)
-  t.deepEqual(waits, ['fit 700', 'own 900', 'nan 1000', 'text 1000', 'long 3600000'])
+  t.deepEqual(waits, [
+    'fit 700',
+    'own 900',
+    'nan 1000',
+    'text 1000',
+    'day 86400000',
+    'long 315360000000',
+  ])
   t.deepEqual(
     errors,
     ['NaN', '"5"'].map(
