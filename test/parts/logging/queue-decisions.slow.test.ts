@@ -40,7 +40,7 @@ test.serial('a producer logs each change of a job or a schedule', async (t) => {
   await logs(() => queue.runNow('a'), "job 'a' was made due by runNow()")
   await logs(() => queue.cancel('a'), "job 'a' was cancelled")
   await logs(() => queue.clear('waiting', { filter: () => false }))
-  await logs(() => queue.clear(), 'removed 1 waiting jobs')
+  await logs(() => queue.clear('waiting'), 'removed 1 waiting jobs')
   for (const text of ['was stored', 'is unchanged'])
     await logs(() => queue.schedule('s', { every: 1000 }, ''), `schedule 's' ${text}`)
   await logs(() => queue.unschedule('s'), "schedule 's' was removed")

@@ -67,7 +67,7 @@ inBoth(
         { code: 'JOB_FAILED', message: /boom/ },
       ],
       [() => other.cancel('a'), NO_RESULT],
-      [() => other.clear(), NO_RESULT],
+      [() => other.clear('waiting'), NO_RESULT],
       [() => run(() => 1), NO_RESULT],
       [() => one.zk.close(), { code: 'SESSION_CLOSED' }],
     ] as const) {

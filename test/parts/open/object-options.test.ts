@@ -126,6 +126,7 @@ test('each bad argument of an object of open is named', async (t) => {
       /^option 'validate' must be a function or a Standard Schema, not null$/,
     ],
     [() => shared.queue('q').work(bad), /^a job must/],
+    [() => shared.queue('q').clear(...([] as unknown as ['dead'])), /^the state must be one of/],
     [() => shared.singleton('s', bad), /^a job must/],
     [() => shared.topic('t').subscribe(bad), /^a listener must/],
     [() => settings.onChange(bad), /^a listener must/],
@@ -195,7 +196,7 @@ test('the listings and filters of a queue get validated values', async (t) => {
   await t.throwsAsync(zero!.retry(), { code: 'NO_NODE' })
   await one!.retry()
   t.is(await queue.retryAll({ filter: ({ value }) => value === 30 }), 1)
-  t.is(await queue.clear(undefined, { filter: ({ value }) => value === 10 }), 1)
+  t.is(await queue.clear('waiting', { filter: ({ value }) => value === 10 }), 1)
   t.deepEqual([await waiting(), await queue.clear('dead')], [[30], 1])
   await t.throwsAsync(queue.schedule('s', { every: 1000 }, 0), { code: 'BAD_DATA' })
   await queue.schedule('s', { every: 1000 }, 5)

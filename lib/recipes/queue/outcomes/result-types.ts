@@ -28,9 +28,9 @@ export interface ResultMethods<T, Result> {
     state: State,
     options?: ListOptions,
   ): AsyncGenerator<ItemIn<State, T, Result>, void, undefined>
-  /** Removes the jobs in a state, by default `'waiting'`, and resolves with their number. */
-  clear<State extends Exclude<QueueState, 'running'> | 'completed' = 'waiting'>(
-    state?: State,
+  /** Removes the jobs in a state, and resolves with their number. */
+  clear<State extends Exclude<QueueState, 'running'> | 'completed'>(
+    state: State,
     options?: BulkOptions<T, ItemIn<State, T, Result>>,
   ): Promise<number>
 }

@@ -191,7 +191,7 @@ test('a bulk call works in batches of 200, and a listing returns each item once'
   const onProgress = (done: number, total: number): void => void steps.push(`${done}/${total}`)
   for (const count of [1, 0])
     t.is(
-      await queue.clear(undefined, { filter: ({ data }) => String(data) === '7', onProgress }),
+      await queue.clear('waiting', { filter: ({ data }) => String(data) === '7', onProgress }),
       count,
     )
   t.deepEqual(steps, ['200/201', '201/201', '200/200'])
