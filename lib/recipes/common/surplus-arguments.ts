@@ -2,7 +2,6 @@
  * Makes methods refuse more arguments than they take. JavaScript drops such arguments in silence,
  * so a call in the form of another library would lose its options.
  */
-import { types } from 'node:util'
 import { badArguments } from '../../app/api/arguments.js'
 
 /** A method with all of its parameters, such as `'put(value, options)'`. */
@@ -48,6 +47,6 @@ function hasSurplus(args: readonly unknown[], count: number): boolean {
 function isCallOfIteration(args: readonly unknown[]): boolean {
   const [element, key, collection] = args
   if (args.length !== 3) return false
-  if (!Array.isArray(collection)) return types.isSet(collection) || types.isMap(collection)
+  if (!Array.isArray(collection)) return collection instanceof Set || collection instanceof Map
   return typeof key === 'number' && Object.is(collection[key], element)
 }
