@@ -29,21 +29,21 @@ export interface EnsembleOptions {
    */
   readonly observers?: number | undefined
   /**
-   * The seed for all random choices, a safe integer. The same seed, options and calls give the same
-   * run, within one version of the library. By default the seed is random, and the ensemble's
-   * `seed` has its value.
+   * The seed for all random choices, a safe integer. In virtual time, the same seed, options and
+   * calls give the same run, within one version of the library. By default the seed is random, and
+   * the ensemble's `seed` has its value.
    */
   readonly seed?: number | undefined
   /**
-   * `'virtual'`: simulated time, which passes as fast as possible while the test waits for the
-   * ensemble. After the last call it continues for twice the longest session timeout plus 5 s, at
-   * most 125 s, and then stops until the next call.
+   * `'real'`: time follows the machine's clock, as `setTimeout` and `Date.now` do.
    *
-   * `'real'`: time follows the machine's clock. Use it for code that relies on `setTimeout` or
-   * `Date.now`, which virtual time does not affect. Fake timers of a test runner affect neither
-   * kind of time.
+   * `'virtual'`: simulated time, which passes as fast as possible whenever the test waits, also for
+   * something else than the ensemble. After the last call it continues for twice the longest
+   * session timeout plus 5 s, at most 125 s, and then stops until the next call.
    *
-   * @default 'virtual'
+   * Fake timers of a test runner affect neither kind of time.
+   *
+   * @default 'real'
    */
   readonly time?: 'virtual' | 'real' | undefined
   /**
@@ -148,7 +148,7 @@ export function checkEnsembleOptions(options: unknown): CheckedEnsemble {
     size = 3,
     observers = 0,
     seed = randomInt(SEED_MAX),
-    time = 'virtual',
+    time = 'real',
     sameMachine = false,
     trace,
   } = given

@@ -58,19 +58,19 @@ const LINK_END_MS = 1
 
 /**
  * Starts a simulated ensemble in memory for tests, and resolves when it has elected a leader. The
- * replicas and sessions are those of production, but the network, disks, processes and time are
- * simulated. So a test can inject faults, a session timeout passes in milliseconds, and the same
- * seed gives the same run.
+ * replicas and sessions are those of production, but the network, disks and processes are
+ * simulated, so a test can inject faults. Close the ensemble after each test.
  *
- * Virtual time does not affect `setTimeout` or `Date.now`. Code under test should use
- * `session.clock`, or the test needs `time: 'real'`. Close the ensemble after each test.
+ * Time is real by default. With `time: 'virtual'`, a session timeout passes in milliseconds, and
+ * the same seed gives the same run. Code under test must then use `session.clock`, because virtual
+ * time does not affect `setTimeout` or `Date.now`.
  *
  * @throws TypeError (`BAD_ARGUMENTS`) if an option is invalid.
  * @example
  * ```ts
  * import { ensemble } from 'vivarium/testing'
  *
- * const world = await ensemble({ size: 3, seed: 7 })
+ * const world = await ensemble({ size: 3, seed: 7, time: 'virtual' })
  * const first = await world.join(1)
  * const second = await world.join(2)
  * await first.create('/owner', 'first', { ephemeral: true })

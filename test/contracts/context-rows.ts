@@ -570,7 +570,7 @@ export const VIRTUAL_ROWS: readonly Row<VirtualScene>[] = [
     of: 'EnsembleOptions.trace',
     only: 'replica',
     async give({ t }, _, trace) {
-      const own = await ensemble({ trace })
+      const own = await ensemble({ trace, time: 'virtual' })
       t.teardown(() => own.close())
       await tenant.run('stranger', () => own.kill(1))
     },

@@ -4,7 +4,7 @@
  */
 import { open } from '../../lib/index.js'
 import type { Coordinator, Session, Shared } from '../../lib/index.js'
-import { ensemble } from '../../lib/testing/index.js'
+import { ensemble } from '../virtual-time.js'
 import type { Ensemble } from '../../lib/testing/index.js'
 import { connectFrom } from '../parts/client/simulated.js'
 import { ClientMachine } from '../simulation/clients/client-machine.js'

@@ -9,7 +9,7 @@ import session from 'express-session'
 import { SessionStore } from '../../../lib/adapters/express-session.js'
 import type { Foreign } from '../../../lib/adapters/peer.js'
 import type { Session } from '../../../lib/index.js'
-import { ensemble } from '../../../lib/testing/index.js'
+import { ensemble } from '../../virtual-time.js'
 import type { Ensemble } from '../../../lib/testing/index.js'
 import { simulated } from '../client/simulated.js'
 

@@ -15,7 +15,7 @@ import { createStore } from '../../../lib/adapters/fastify-rate-limit.js'
 import { KeyvStore } from '../../../lib/adapters/keyv.js'
 import type { Session } from '../../../lib/index.js'
 import { Store } from '../../../lib/recipes/index.js'
-import { ensemble } from '../../../lib/testing/index.js'
+import { ensemble } from '../../virtual-time.js'
 
 type World = Awaited<ReturnType<typeof ensemble>>
 

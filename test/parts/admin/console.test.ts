@@ -12,7 +12,7 @@ import type { SessionsReport } from '../../../lib/admin/console/session-report.j
 import type { ZnodeReport } from '../../../lib/admin/console/znode-report.js'
 import { join } from '../../../lib/index.js'
 import type { Session } from '../../../lib/index.js'
-import { ensemble } from '../../../lib/testing/index.js'
+import { ensemble } from '../../virtual-time.js'
 import { rootPath, warningsLike } from '../../support.js'
 import { ask, askForAll } from './support.js'
 import type { Answer, Asked } from './support.js'

@@ -14,7 +14,7 @@ import { startWorkers } from '../../../lib/cluster/index.js'
 import { stoppedAmong } from '../../../lib/cluster/stopped-processes.js'
 import { join } from '../../../lib/index.js'
 import type { Status } from '../../../lib/index.js'
-import { ensemble } from '../../../lib/testing/index.js'
+import { ensemble } from '../../virtual-time.js'
 import { eventually, freePorts, temporaryDirectory } from '../../support.js'
 import { ask } from './support.js'
 

@@ -6,7 +6,7 @@ import test from 'ava'
 import { codeOf, isBytes, isError, reasonOf } from '../../../lib/core/base/kind.js'
 import { Session, ZooKeeperError } from '../../../lib/index.js'
 import { Lock } from '../../../lib/recipes/index.js'
-import { ensemble } from '../../../lib/testing/index.js'
+import { ensemble } from '../../virtual-time.js'
 import { rootPath } from '../../support.js'
 
 const require = createRequire(import.meta.url)

@@ -5,7 +5,7 @@ import type { Gateway, GatewayOptions } from '../../../lib/gateway/index.js'
 import { serve } from '../../../lib/gateway/index.js'
 import type { RemoteSessions } from '../../../lib/app/view/gateway-port.js'
 import type { Session } from '../../../lib/app/session/session.js'
-import { ensemble } from '../../../lib/testing/index.js'
+import { ensemble } from '../../virtual-time.js'
 import type { Ensemble } from '../../../lib/testing/index.js'
 import { RawClient } from './raw-client.js'
 

@@ -11,7 +11,7 @@ const FULL = { code: 'QUOTA_EXCEEDED' }
 const text = (length: number): string => 'x'.repeat(length)
 
 async function start(t: ExecutionContext) {
-  const options = checkEnsembleOptions({ seed: 1 })
+  const options = checkEnsembleOptions({ seed: 1, time: 'virtual' })
   const world = await startEnsemble({ ...options, stateLimitBytes: LIMIT_BYTES })
   t.teardown(() => world.close())
   const join = async (id: number): Promise<Shared> =>

@@ -2,7 +2,7 @@
 import test from 'ava'
 import { OpenService } from '../../../lib/open/open-service.js'
 import { Shared } from '../../../lib/open/shared.js'
-import { ensemble as createEnsemble } from '../../../lib/testing/index.js'
+import { ensemble as createEnsemble } from '../../virtual-time.js'
 
 test('a timeout that the program has set ends the wait, if the silence begins in its first half', async (t) => {
   await using ensemble = await createEnsemble({ seed: 1, size: 3 })

@@ -7,7 +7,7 @@ import type { Session, Shared } from '../../../lib/index.js'
 import { NamedObjects } from '../../../lib/open/named-objects.js'
 import { RememberedOptions } from '../../../lib/open/remembered-options.js'
 import { checkSecondPass, frozen, validated } from '../../../lib/open/validation.js'
-import { ensemble } from '../../../lib/testing/index.js'
+import { ensemble } from '../../virtual-time.js'
 import type { Ensemble } from '../../../lib/testing/index.js'
 
 const nothing = (): void => undefined

@@ -2,7 +2,7 @@
 import test from 'ava'
 import { open } from '../../../lib/index.js'
 import { Store } from '../../../lib/recipes/index.js'
-import { ensemble } from '../../../lib/testing/index.js'
+import { ensemble } from '../../virtual-time.js'
 import { inBoth, services } from './support.js'
 
 const LINEARIZABLE = { consistency: 'linearizable' } as const

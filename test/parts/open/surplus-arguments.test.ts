@@ -4,7 +4,7 @@ import type { ExecutionContext } from 'ava'
 import { open } from '../../../lib/index.js'
 import type { Shared } from '../../../lib/index.js'
 import { Queue, Store } from '../../../lib/recipes/index.js'
-import { ensemble } from '../../../lib/testing/index.js'
+import { ensemble } from '../../virtual-time.js'
 
 const code = 'BAD_ARGUMENTS'
 const nothing = (): void => undefined

@@ -1,7 +1,7 @@
 /** The cheapest simulated ensemble: one voter, with sessions of its own and of clients. */
 import type { ExecutionContext } from 'ava'
 import type { Session } from '../../../lib/index.js'
-import { ensemble } from '../../../lib/testing/index.js'
+import { ensemble } from '../../virtual-time.js'
 import type { Ensemble } from '../../../lib/testing/index.js'
 import { ClientMachine } from '../../simulation/clients/client-machine.js'
 import { Gateways } from '../../simulation/clients/gateways.js'

@@ -6,7 +6,7 @@ import type { Coordinator } from '../../../lib/app/session/coordinator.js'
 import { ClientMachine } from '../../simulation/clients/client-machine.js'
 import type { ExecutionContext } from 'ava'
 import type { Session } from '../../../lib/index.js'
-import { ensemble } from '../../../lib/testing/index.js'
+import { ensemble } from '../../virtual-time.js'
 import type { Ensemble, EnsembleOptions } from '../../../lib/testing/index.js'
 import { ViewHost } from '../../../lib/testing/view-host.js'
 

@@ -1,6 +1,6 @@
 /** Setting and reading quotas through a session. Counting and refusing are tested with the tree. */
 import test from 'ava'
-import { ensemble } from '../../../lib/testing/index.js'
+import { ensemble } from '../../virtual-time.js'
 import { openScene, tick } from './fake-replica.js'
 
 test('a quota can be set, read with its usage, changed in part and removed', async (t) => {

@@ -456,6 +456,7 @@ test('a failure inside an ensemble rejects all waiting calls', async (t) => {
   const broken = new RangeError('broken')
   const three = await ensemble({
     seed: 7,
+    time: 'virtual',
     trace: () => {
       if (isBroken) throw broken
     },
@@ -477,7 +478,7 @@ test('a failure inside an ensemble rejects all waiting calls', async (t) => {
 })
 
 test('`await using` closes an ensemble', async (t) => {
-  const three = await ensemble({ seed: 1 })
+  const three = await ensemble({ seed: 1, time: 'virtual' })
   const zk = await three.join(1)
   await three[Symbol.asyncDispose]()
   t.is(zk.state, 'closed')

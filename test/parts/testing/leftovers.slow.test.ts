@@ -51,7 +51,7 @@ test('an ensemble that was not closed does not keep its process alive', async (t
 test('closing an ensemble causes no unhandled rejections', async (t) => {
   const child = start(
     t,
-    `const world = await ensemble()
+    `const world = await ensemble({ time: 'virtual' })
      const zk = await world.join(1)
      await world.partition([1], [2], [3])
      void world.join(2)

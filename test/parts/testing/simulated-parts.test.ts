@@ -208,7 +208,7 @@ test('the options of an ensemble have their defaults, and are accepted up to the
     size: 3,
     observers: 0,
     seed: -1,
-    time: 'virtual',
+    time: 'real',
     sessionTimeoutMs: 10_000,
     sameMachine: false,
     networkLatencyMs: 1,

@@ -1,6 +1,6 @@
 /** Starts an ensemble that is closed at the end of its test, and returns errors in a short form. */
 import type { ExecutionContext } from 'ava'
-import { ensemble } from '../../../lib/testing/index.js'
+import { ensemble } from '../../virtual-time.js'
 import type { Ensemble, EnsembleOptions } from '../../../lib/testing/index.js'
 
 export async function world(t: ExecutionContext, options?: EnsembleOptions): Promise<Ensemble> {

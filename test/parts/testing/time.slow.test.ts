@@ -4,7 +4,7 @@ import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Session } from '../../../lib/index.js'
-import { ensemble } from '../../../lib/testing/index.js'
+import { ensemble } from '../../virtual-time.js'
 import { codeOf, errorOf, world } from './support.js'
 
 /**

@@ -61,7 +61,7 @@ test('`require` can load `vivarium/testing`', async (t) => {
     path,
     `const { ensemble } = require('vivarium/testing')
      const { Session } = require('vivarium')
-     ensemble({ size: 1 })
+     ensemble({ size: 1, time: 'virtual' })
        .then((world) => world.join(1))
        .then((zk) => console.log(zk instanceof Session, zk.state))`,
   )

@@ -20,7 +20,7 @@ import type { JoinOptions, Session } from '../../../lib/index.js'
 import { recover } from '../../../lib/app/tools/recover.js'
 import { connect } from '../../../lib/shell/storage/sqlite.js'
 import { SqliteStorage } from '../../../lib/shell/storage/sqlite-storage.js'
-import { ensemble } from '../../../lib/testing/index.js'
+import { ensemble } from '../../virtual-time.js'
 import { znodes } from '../storage/support.js'
 
 function directory(t: ExecutionContext): string {

@@ -81,7 +81,13 @@ export function caseOf(seed: number, given: Partial<Case> = {}): Case {
 export async function simulate(given: Case, trace?: (line: string) => void): Promise<Verdict> {
   const { seed, size, delayMs, electionTimeoutsMs } = given
   const ensemble = await startEnsemble({
-    ...checkEnsembleOptions({ seed, size, networkLatency: delayMs / JITTER, trace }),
+    ...checkEnsembleOptions({
+      seed,
+      time: 'virtual',
+      size,
+      networkLatency: delayMs / JITTER,
+      trace,
+    }),
     blocksOnDisk: true,
     timingOf: (id) => {
       return { ...DEFAULT_REPLICA_TIMING, ...timingOf(timeBudgetOf(electionTimeoutsMs[id - 1]!)) }

@@ -1,5 +1,5 @@
 // Checks ZooKeeper's rules in process, through the gateway, and with `connect` at the gateway.
-import { ensemble } from '../../../lib/testing/index.js'
+import { ensemble } from '../../virtual-time.js'
 import type { Ensemble } from '../../../lib/testing/index.js'
 import { connectedToGateway } from './connected.js'
 import { inProcess } from './in-process.js'

@@ -2,7 +2,7 @@
  * Invalid bytes are refused without an effect on other clients. fuzz.ts runs the same for longer.
  */
 import test from 'ava'
-import { ensemble } from '../../../../lib/testing/index.js'
+import { ensemble } from '../../../virtual-time.js'
 import { IS_THOROUGH } from '../../../thorough.js'
 import { fuzzDecoders } from './fuzz-decoders.js'
 import { fuzzGateway } from './fuzz-gateway.js'

@@ -235,6 +235,7 @@ export async function runProperty(
   const all = { ...OPTIONS, clients, replicas, ...property.optionsOf?.(seed), ...options }
   const checked = checkEnsembleOptions({
     seed,
+    time: 'virtual',
     size: all.replicas,
     observers: all.observers,
     sessionTimeout: SESSION_TIMEOUT_MS,

@@ -2,7 +2,7 @@
 import test from 'ava'
 import { REQUESTS_PER_SESSION_MAX } from '../../../../lib/core/base/limits.js'
 import { Queue } from '../../../../lib/recipes/index.js'
-import { ensemble } from '../../../../lib/testing/index.js'
+import { ensemble } from '../../../virtual-time.js'
 import { codeOf, namesIn, scene, watchesOf } from '../support.js'
 
 test('more puts than a session has capacity for are accepted, in the order of the calls', async (t) => {

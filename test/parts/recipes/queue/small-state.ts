@@ -21,7 +21,7 @@ interface Scene {
 }
 
 export async function oneVoter(t: ExecutionContext, path = '/q'): Promise<Scene> {
-  const options = checkEnsembleOptions({ seed: 1, size: 1 })
+  const options = checkEnsembleOptions({ seed: 1, size: 1, time: 'virtual' })
   const world = await startEnsemble({ ...options, stateLimitBytes: LIMIT_BYTES })
   t.teardown(() => world.close())
   const zk = await world.join(1)

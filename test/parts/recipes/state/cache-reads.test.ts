@@ -6,7 +6,7 @@ import { Random } from '../../../../lib/core/base/random.js'
 import { op } from '../../../../lib/index.js'
 import type { Session } from '../../../../lib/index.js'
 import { Cache } from '../../../../lib/recipes/index.js'
-import { ensemble } from '../../../../lib/testing/index.js'
+import { ensemble } from '../../../virtual-time.js'
 import { IS_THOROUGH } from '../../../thorough.js'
 
 const TEXT = { encoding: 'utf8' } as const

@@ -9,7 +9,7 @@ import { fetchIsContended, writersOf } from '../../../../lib/recipes/state/count
 import { UnreadChanges } from '../../../../lib/recipes/state/live-object.js'
 import { earlierOverwrites, overwrite } from '../../../../lib/recipes/state/overwrites.js'
 import { LABEL } from '../../../../lib/recipes/common/znode-names.js'
-import { ensemble } from '../../../../lib/testing/index.js'
+import { ensemble } from '../../../virtual-time.js'
 import { simulated } from '../../client/simulated.js'
 import { errorWith, fakeSession } from '../fake-session.js'
 import { namesIn, watchesOf } from '../support.js'

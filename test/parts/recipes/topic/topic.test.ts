@@ -141,7 +141,7 @@ test('a full buffer ends a subscription after its messages, or is reported at th
 
 test('after a snapshot only the subscribers that may have missed messages are told', async (t) => {
   const world = await startEnsemble({
-    ...checkEnsembleOptions({ seed: 7, sessionTimeout: 120_000 }),
+    ...checkEnsembleOptions({ seed: 7, time: 'virtual', sessionTimeout: 120_000 }),
     bounds: { logBytesBeforeSnapshot: 4000, logBytesRetained: 500 },
   })
   t.teardown(() => world.close())
