@@ -12,8 +12,8 @@ import {
 import type { LockHandle } from '../../../lib/recipes/index.js'
 
 export async function withReplica(zk: Session): Promise<number[]> {
-  const lock: Lock = new Lock(zk, '/lock')
-  const handle: LockHandle = await lock.acquire()
+  const lock: Lock<Session> = new Lock(zk, '/lock')
+  const handle: LockHandle<Session> = await lock.acquire()
   new Config<string>(zk, '/c', { validate: String }).on('resume', (next) => next.existsSync('/'))
   await new Queue(zk, '/q').consume((_data, item) => void item.session.replica)
   return [

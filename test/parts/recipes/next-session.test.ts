@@ -218,5 +218,5 @@ test('with `resume` a campaign continues in the next session, and without it the
   abort.abort('enough')
   t.is(await reasonOf(waiting), 'enough')
   await next.session.sync()
-  t.is(namesIn(next.session, '/leader').length, 1)
+  t.is((await next.session.getChildren('/leader')).children.length, 1)
 })

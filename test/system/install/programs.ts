@@ -198,8 +198,10 @@ declare const either: Coordinator
 declare const shared: Shared
 
 // A recipe hands out the kind of session that it was given.
-export const names = (handle: recipes.LockHandle) => handle.session.getChildrenSync('/').children
-export const wider = (handle: recipes.LockHandle): recipes.LockHandle<Coordinator> => handle
+export const names = (handle: recipes.LockHandle<Session>) => handle.session.getChildrenSync('/').children
+export const wider = (handle: recipes.LockHandle<Session>): recipes.LockHandle => handle
+export const anyLock: Lock = new Lock(shared.zk, '/a')
+shared.queue<string>('a').work((_: string, item: recipes.QueueItem) => item.attempt)
 export async function held<S extends Coordinator>(session: S, job: recipes.ScheduledJob<S>): Promise<S> {
   void schedule(session, 'a', '@daily', job)
   void shards<S>(session, 'a', 2, (_, run): S => run.session)
