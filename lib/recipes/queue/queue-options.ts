@@ -102,7 +102,8 @@ export interface PutOnceOptions extends PutOptions {
    * its priority, key and position, and its counts of failures and crashes restart at zero. If it
    * is running, it runs once more afterwards. A `delay` counts from this call, which debounces the
    * item. Without `delay`, an item that has been delayed ever since it was added keeps its due
-   * time, and any other is due now. Requires `id`.
+   * time, and any other is due now. Requires `id`. The call rejects with `BAD_ARGUMENTS` if it has
+   * a `priority` or a `key` that the existing item does not have.
    *
    * While a replacement is in flight, the session's further replacements of that id wait. They are
    * merged if they have the same `key` and `priority`, and all or none have a `delay`. Only the
@@ -256,6 +257,7 @@ export function checkPut(
   }
   return {
     priority,
+    hasPriority: options.priority !== undefined,
     delayMs: Math.ceil(delay),
     hasDelay: options.delay !== undefined,
     idMarker,

@@ -7,6 +7,7 @@
 import { codeOf } from '../../../core/base/kind.js'
 import { parentOf } from '../../../core/protocol/path.js'
 import { ZooKeeperError } from '../../../core/protocol/zookeeper-error.js'
+import { badArguments } from '../../../app/api/arguments.js'
 import { checkSameZnode, op } from '../../../app/api/op.js'
 import type { Op } from '../../../app/api/op.js'
 import { INTERRUPTED, ignore } from '../../../app/api/ignored-errors.js'
@@ -196,6 +197,7 @@ export async function replaceItem(
 ): Promise<string | undefined> {
   const [idMarker, signal] = [fresh.idMarker!, fresh.signal]
   const replace = async (target: Target, item: ItemName): Promise<string> => {
+    checkReplaceable(item, fresh)
     const ops = await abortable(replacementOf(target, item, fresh), signal)
     const made = (await multiInFolders(session, ops, item.isTemporary, signal)).at(-1)
     forgetDelay(session.current, queue, item.name)
@@ -211,6 +213,17 @@ export async function replaceItem(
   if (stat && !(await findItem(session, queue, idMarker)))
     await deleteOwn(session, marker, stat.czxid)
   return undefined
+}
+
+/** The priority and the key are part of an item's name, which a replacement keeps. */
+function checkReplaceable(item: ItemName, { hasPriority, priority, keyPrefix }: NewItem): void {
+  if (hasPriority && priority !== item.priority) {
+    throw badArguments(
+      `option 'replace' cannot change the priority of a job from ${item.priority} to ${priority}`,
+    )
+  }
+  if (keyPrefix !== undefined && item.keyMarker?.startsWith(keyPrefix) !== true)
+    throw badArguments("option 'replace' cannot change the key of a job, or give it one")
 }
 
 /**

@@ -220,8 +220,14 @@ class Put extends Call implements KeyOrder {
    * has the effect of both.
    */
   canMerge(queue: string, item: NewItem): boolean {
-    const kindOf = ({ keyPrefix, priority, isTemporary, hasDelay, delayMs }: NewItem): string =>
-      String([keyPrefix, priority, isTemporary, hasDelay, delayMs > 0])
+    const kindOf = (one: NewItem): string =>
+      String([
+        one.keyPrefix,
+        one.hasPriority && one.priority,
+        one.isTemporary,
+        one.hasDelay,
+        one.delayMs > 0,
+      ])
     const isWaiting = this.#replace !== undefined && !this.#hasBegun && this.#callers.size > 0
     return isWaiting && queue === this.queue && kindOf(item) === kindOf(this.#item)
   }

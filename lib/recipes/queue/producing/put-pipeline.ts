@@ -50,6 +50,8 @@ import { log, logJob, logQueue } from '../queue-log.js'
 /** The checked arguments of a `put`. */
 export interface NewItem {
   readonly priority: number
+  /** False without the option `priority`. A replacement then accepts that of the item. */
+  readonly hasPriority: boolean
   readonly delayMs: number
   /** False without the option `delay`. A replacement then keeps the due time of a delayed item. */
   readonly hasDelay: boolean

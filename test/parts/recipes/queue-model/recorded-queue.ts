@@ -138,7 +138,8 @@ export class RecordedQueue {
       Object.assign(call, { outcome: 'resolved', result, endedAt: user.now })
       return result
     } catch (error) {
-      if (error === ENOUGH || isTimeout(error)) call.outcome = 'withdrawn'
+      if (error === ENOUGH || isTimeout(error) || isRefusedReplacement(error))
+        call.outcome = 'withdrawn'
       else if (!isTimeout((error as Error).cause)) throw error
       return undefined
     } finally {
@@ -146,6 +147,11 @@ export class RecordedQueue {
       this.#history.add({ kind: 'return', call })
     }
   }
+}
+
+/** Such a call must have no effect, like one that was withdrawn. */
+function isRefusedReplacement(error: unknown): boolean {
+  return error instanceof TypeError && error.message.startsWith("option 'replace' cannot change")
 }
 
 function isTimeout(error: unknown): boolean {

@@ -113,6 +113,22 @@ inBoth(
   },
 )
 
+inBoth('replace refuses a priority or a key that the item does not have', async (t, { queue }) => {
+  await queue.put('old', { id: 'a', priority: 5, key: 'k' })
+  await queue.put('old', { id: 'b' })
+  const refusal = { code: 'BAD_ARGUMENTS', message: /^option 'replace' cannot change the/ }
+  for (const options of [
+    { id: 'a', priority: 100 },
+    { id: 'a', key: 'kk' },
+    { id: 'b', key: 'k' },
+  ])
+    await t.throwsAsync(queue.put('new', { ...options, replace: true }), refusal)
+  for (const id of ['a', 'b']) t.is(String((await queue.get(id))?.data), 'old')
+  await queue.put('same', { id: 'a', priority: 5, key: 'k', replace: true })
+  await queue.put('new', { id: 'a', replace: true })
+  t.like(await queue.get('a'), { data: Buffer.from('new'), priority: 5, key: 'k' })
+})
+
 inBoth(
   'replace keeps the place of a waiting item, and the time of a delayed one',
   async (t, { world, queue, worker }) => {
