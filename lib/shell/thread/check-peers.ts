@@ -24,6 +24,8 @@ import type { ThreadOptions } from './thread-options.js'
 
 /** How long to wait for peers that accept a connection, but do not answer. */
 const TIMEOUT_MS = 2000
+/** How long to wait for the listen address. No process may start without its check. */
+const ADDRESS_WAIT_MS: number = 3 * TIMEOUT_MS
 const PAUSE_MS = 20
 
 const NO_EVENTS: TransportEvents = {
@@ -55,11 +57,16 @@ export async function checkPeers(
   const { dir, ensemble } = options
   if (ensemble.kind === 'shared' || isUpgraded(dir)) return
   const found: Findings = { older: undefined, hasCurrent: false, isComplete: false }
-  const end = performance.now() + TIMEOUT_MS
-  const isOver = (): boolean => found.isComplete || found.hasCurrent || performance.now() > end
-  if (ensemble.kind === 'listed') await greetMembers(options, ensemble, found, isOver)
-  else await probeInstances(options, ensemble, lookUp, found, isOver)
+  if (ensemble.kind === 'listed') await greetMembers(options, ensemble, found)
+  else await probeInstances(options, ensemble, lookUp, found)
   if (found.older !== undefined && !found.hasCurrent) throw olderReleaseError(found.older)
+}
+
+/** Resolves when the findings are enough, or the time is up. */
+async function awaitAnswers(found: Findings, isNeedless = (): boolean => false): Promise<void> {
+  const end = performance.now() + TIMEOUT_MS
+  while (!found.isComplete && !found.hasCurrent && !isNeedless() && performance.now() < end)
+    await delay(PAUSE_MS)
 }
 
 /** Runs the handshake with each voter that listens, up to its proof, and then refuses the link. */
@@ -67,7 +74,6 @@ async function greetMembers(
   options: ThreadOptions,
   { id, listen, peers }: Extract<Ensemble, { kind: 'listed' }>,
   found: Findings,
-  isOver: () => boolean,
 ): Promise<void> {
   const others = peers.filter(([voter]) => voter !== id)
   const answers = await Promise.all(
@@ -95,16 +101,18 @@ async function greetMembers(
   // Until its database exists, the lock file alone tells them.
   const hasPassed = (): boolean =>
     isUpgraded(dir) || (exists(lockPath) && !exists(databasePathOf(dir, id)))
-  while (!isOver() && !hasPassed()) {
+  const end = performance.now() + ADDRESS_WAIT_MS
+  while (!hasPassed()) {
     checkNoOlderProcess(dir)
     const transport = transportOf(options, { identity, listen, peers: running, accept })
     try {
       await transport.start(NO_EVENTS)
-      while (!isOver() && !hasPassed()) await delay(PAUSE_MS)
+      await awaitAnswers(found, hasPassed)
       if (found.older === undefined) createFile(lockPath)
+      return
     } catch (error) {
       // Another process of this directory may be making the same check.
-      if (codeOf(error) !== 'ADDRESS_IN_USE') throw error
+      if (codeOf(error) !== 'ADDRESS_IN_USE' || performance.now() > end) throw error
       await delay(PAUSE_MS)
     } finally {
       await transport.close()
@@ -117,7 +125,6 @@ async function probeInstances(
   { listen, address, service }: InstanceEnsemble,
   lookUp: (() => Promise<readonly string[]>) | undefined,
   found: Findings,
-  isOver: () => boolean,
 ): Promise<void> {
   const identity = { ...identityOf(1, [], address), service }
   const transport = transportOf(options, { identity, listen, peers: new Map(), accept: () => '' })
@@ -132,7 +139,7 @@ async function probeInstances(
     .then((addresses) => Promise.all(addresses.map(probe)))
     .catch(handledElsewhere)
     .finally(() => (found.isComplete = true))
-  while (!isOver()) await delay(PAUSE_MS)
+  await awaitAnswers(found)
   await transport.close()
 }
 

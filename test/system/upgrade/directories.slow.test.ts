@@ -1,10 +1,10 @@
 /** Processes of the last release and of today's code never work in the same directory. */
 import { join } from 'node:path'
 import type { JoinOptions } from '../../../lib/index.js'
-import { freePorts, pause, temporaryDirectory } from '../../support.js'
+import { freePorts, temporaryDirectory } from '../../support.js'
 import type { Task } from './replica-program.js'
 import { NEW, OLD, REFUSED, filesIn, outcomeOf, run, serve, start } from './replicas.js'
-import { stop, test, warned, write } from './replicas.js'
+import { stop, suspend, test, warned, write } from './replicas.js'
 
 const KINDS: Record<string, (dir: string, port: number) => JoinOptions> = {
   'a shared directory': (dir) => ({ dir }),
@@ -99,9 +99,3 @@ test("the tools refuse a directory that the other release's processes use", asyn
   for (const task of [restore!, recover!]) t.not(await run(t, OLD, task), 'done')
   t.deepEqual(filesIn(dir), after)
 })
-
-/** A suspended process keeps its locks, and changes no file. */
-async function suspend(child: { kill(signal: 'SIGSTOP'): unknown }): Promise<void> {
-  child.kill('SIGSTOP')
-  await pause(200)
-}

@@ -5,7 +5,7 @@ import { Authority, HAS_OPENSSL } from '../../parts/tls/authority.js'
 import { freePorts, temporaryDirectory } from '../../support.js'
 import type { Scope } from '../../support.js'
 import { NEW, OLD, REFUSED, filesIn, run, serve, start } from './replicas.js'
-import { stop, test, warned, write } from './replicas.js'
+import { stop, suspend, test, warned, write } from './replicas.js'
 
 const PROTECTIONS: Record<string, (scope: Scope) => Partial<JoinOptions>> = {
   'without a secret': () => ({ insecure: true }),
@@ -49,3 +49,20 @@ for (const [name, protectionOf] of Object.entries(PROTECTIONS)) {
     t.deepEqual(late.lines, [])
   })
 }
+
+test('processes that start together beside a silent old member are all refused', async (t) => {
+  const port = await freePorts(3)
+  const addressOf = (id: number): string => `tcp://127.0.0.1:${port + id - 1}`
+  const peers = { 1: addressOf(1), 2: addressOf(2), 3: addressOf(3) }
+  const members = [1, 2, 3].map((id) => {
+    return { insecure: true, peers, dir: temporaryDirectory(t), id, listen: addressOf(id) }
+  })
+  const old = await Promise.all(members.map((each) => serve(t, OLD, each)))
+  await stop(old[2]!)
+  await suspend(old[1]!.process)
+  const join = members[2]!
+  const before = filesIn(join.dir)
+  for (const outcome of await Promise.all([1, 2, 3].map(() => run(t, NEW, { join }))))
+    t.regex(outcome, REFUSED)
+  t.deepEqual(filesIn(join.dir), before)
+})

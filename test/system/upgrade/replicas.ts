@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 import anyTest from 'ava'
 import type { SerialFn } from 'ava'
 import type { JoinOptions } from '../../../lib/index.js'
-import { Child, eventually } from '../../support.js'
+import { Child, eventually, pause } from '../../support.js'
 import type { Ended, Scope } from '../../support.js'
 import { TODAY, releasedBuilds } from '../releases/builds.js'
 import type { Build } from '../releases/builds.js'
@@ -74,4 +74,10 @@ export function filesIn(dir: string): Record<string, string> {
       .update(readFileSync(join(dir, name)))
       .digest('hex')
   return Object.fromEntries(files.map(({ name }) => [name, hashOf(name)]))
+}
+
+/** A suspended process keeps its locks, and changes no file. */
+export async function suspend(child: { kill(signal: 'SIGSTOP'): unknown }): Promise<void> {
+  child.kill('SIGSTOP')
+  await pause(200)
 }
