@@ -97,7 +97,7 @@ export const LAYERS = {
   'app/view': { packages: [NODE], onlyTypes: [...REPLICA, 'shell'] },
   'app/session': { packages: [NODE], onlyTypes: [...REPLICA, 'shell'] },
   'app/api': {
-    packages: [NODE],
+    packages: [NODE, 'devalue'],
     only: ['shell/wire', 'shell/time', 'shell/logging', 'core/tree', ...COMMON],
   },
 

@@ -7,9 +7,13 @@ import { common, escapeToAscii, from, root } from './shared.js'
 export const commonjs = {
   ...common,
   format: 'cjs',
-  // As CommonJS, only this file of msgpackr does not load its native addon
-  // (lib/shell/wire/pack.ts).
-  alias: { 'msgpackr/pack': 'msgpackr/index-no-eval' },
+  alias: {
+    // As CommonJS, only this file of msgpackr does not load its native addon
+    // (lib/shell/wire/pack.ts).
+    'msgpackr/pack': 'msgpackr/index-no-eval',
+    // Jest cannot load this ES module. A path makes esbuild include it.
+    devalue: join(root, 'node_modules/devalue/src/index.js'),
+  },
 }
 
 export async function writeBundle(name) {

@@ -8,8 +8,7 @@ import { isBytes, isPromise, reasonOf } from '../core/base/kind.js'
 import { badArguments, describe } from '../app/api/arguments.js'
 import { handled } from '../app/api/deferred.js'
 import { refusalError } from '../app/api/refusal.js'
-import { bytesOf } from '../app/api/non-json-values.js'
-import { stringify } from '../recipes/common/requests.js'
+import { copyValue } from '../app/api/value-text.js'
 
 /** The number of a schema's issues that an error names. */
 const ISSUES_MAX = 5
@@ -190,9 +189,7 @@ export function checkSecondPass<T>(check: (value: unknown) => T, result: T): voi
 
 /** Returns a copy of the value as a reader would get it. */
 export function asStored(value: unknown): unknown {
-  if (isBytes(value)) return value
-  const bytes = bytesOf(value)
-  return bytes === undefined ? JSON.parse(stringify(value)) : Buffer.from(bytes)
+  return isBytes(value) ? value : copyValue(value, Infinity)
 }
 
 /** A schema may be a function too. */

@@ -1,13 +1,14 @@
 /**
  * Encodes the values of a store for its log and its checkpoints. A number stays a number, so that
- * `add` can add to it. Any other JSON value is stored as its text, and bytes as `b` followed by
- * Base64. So only a process that reads a value has to parse it.
+ * `add` can add to it. Bytes are stored as `b` followed by Base64, and any other value as its text
+ * (value-text.ts). So only a process that reads a value has to parse it.
  */
 import { argumentError, copyData } from '../../app/api/arguments.js'
 import { deepFreeze } from '../../app/api/data.js'
 import type { Stored } from './key-table.js'
 import { bytesOf } from '../../app/api/non-json-values.js'
 import { checkValueSize } from '../../app/api/value-size.js'
+import * as valueText from '../../app/api/value-text.js'
 import { toJson } from '../common/requests.js'
 
 /**
@@ -18,8 +19,8 @@ const VALUE_BYTES_MAX = 500_000
 const BYTES = 'b'
 
 /**
- * A value that is already serialized. A caller that needs the JSON text anyway passes this wrapper,
- * and saves a second conversion.
+ * A value as `JSON.stringify` writes it, with `toJSON`. Adapters pass this wrapper to a store,
+ * because their libraries expect that conversion.
  */
 export class JsonText {
   readonly text: string
@@ -37,7 +38,8 @@ export function encodeValue(value: unknown): number | string {
     checkSize(bytes.byteLength)
     return BYTES + Buffer.from(copyData(bytes)).toString('base64')
   }
-  const text = value instanceof JsonText ? value.text : toJson(value, VALUE_BYTES_MAX)
+  const text =
+    value instanceof JsonText ? value.text : valueText.encodeValue(value, VALUE_BYTES_MAX)
   if (3 * text.length > VALUE_BYTES_MAX) checkSize(Buffer.byteLength(text))
   return /^-?\d/.test(text) ? Number(text) : text
 }
@@ -55,7 +57,7 @@ export function isEncodedBytes(stored: Stored): boolean {
 export function decodeValue(stored: Stored, isMutable = false): unknown {
   if (typeof stored !== 'string') return stored
   if (isEncodedBytes(stored)) return Buffer.from(stored.slice(BYTES.length), 'base64')
-  const value: unknown = JSON.parse(stored)
+  const value = valueText.decodeValue(stored)
   return isMutable ? value : deepFreeze(value)
 }
 
