@@ -328,27 +328,8 @@ function allLoginsOf(store: Store<Login>): Record<string, Foreign> {
 /** Returns a copy that the request may change. */
 function loginOf(entry: StoreEntry<Login> | undefined): Login | null {
   if (entry === undefined) return null
-  const login = copyOf(entry.value)
+  const login = entry.value
   // After touches the stored date may be past. A `save` with that date would end the login.
   if (login.cookie?.expires) login.cookie.expires = dateOf(libraryNow() + entry.ttl).toISOString()
   return login
-}
-
-/** Copies a JSON value, several times faster than its text could be parsed. */
-function copyOf<T>(value: T): T {
-  if (typeof value !== 'object' || value === null) return value
-  if (Array.isArray(value)) {
-    const items: unknown[] = []
-    // The methods of arrays are slow for frozen ones.
-    for (let at = 0; at < value.length; at++) items.push(copyOf(value[at]))
-    return items as T
-  }
-  // The spread keeps a key `__proto__` as a property, which an assignment then changes like any
-  // other.
-  const copy = { ...value } as Record<string, unknown>
-  for (const key in copy) {
-    const part = copy[key]
-    if (typeof part === 'object' && Object.hasOwn(copy, key)) copy[key] = copyOf(part)
-  }
-  return copy as T
 }

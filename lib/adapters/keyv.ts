@@ -72,7 +72,7 @@ interface KeyvEntry {
  *   the order of `iterator`. With `evict`, each write moves its key to the end.
  * - If you do not await calls, a later call can overtake `clear`. A read can show a later write at
  *   the end of an outage, or if Keyv itself delays the read.
- * - If Keyv's serialization is disabled, values must be JSON, and are returned frozen.
+ * - If Keyv's serialization is disabled, values must be JSON.
  *
  * @example
  * ```ts
@@ -156,10 +156,7 @@ export class KeyvStore extends EventEmitter {
     })
   }
 
-  /**
-   * Resolves with the value of a key, or with `undefined` if it is absent or has expired. An object
-   * is read-only (deeply frozen).
-   */
+  /** Resolves with the value of a key, or with `undefined` if it is absent or has expired. */
   async get(key: string): Promise<Foreign> {
     return (await this.getMany([key]))[0]
   }

@@ -6,6 +6,7 @@
 import { checkOptions, describe } from '../app/api/arguments.js'
 import type { OptionSet } from '../core/base/option-set.js'
 import { checkText } from '../app/api/short-name.js'
+import { copyValue, encodeValue } from '../app/api/value-text.js'
 import { warn } from '../app/api/warning.js'
 import { toJson } from '../recipes/common/requests.js'
 import { RememberedOptions } from './remembered-options.js'
@@ -89,7 +90,7 @@ export class NamedObjects<Options extends object, Value extends object> {
     const texts = this.#nameList.map((option) => {
       const value = others[option]
       return typeof value === 'object'
-        ? toJson(value, Infinity)
+        ? encodeValue(value, Infinity)
         : `${typeof value} ${String(value as string)}`
     })
     const text = toJson([validate !== undefined, ...texts], Infinity)
@@ -134,7 +135,7 @@ export class NamedObjects<Options extends object, Value extends object> {
  */
 function copyOf<Options extends object>(options: Options): Options {
   if (!('initial' in options) || typeof options.initial !== 'object') return { ...options }
-  return { ...options, initial: JSON.parse(toJson(options.initial, Infinity)) as unknown }
+  return { ...options, initial: copyValue(options.initial, Infinity) }
 }
 
 function checkOf(declaration: Declaration<ValidateOptions<unknown>>): Check<unknown> {

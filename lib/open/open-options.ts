@@ -3,13 +3,7 @@
  * the process becomes a replica, attaches a thread to one, connects as a client, or uses an
  * existing session. An option takes precedence over its variable.
  */
-import {
-  badArguments,
-  checkBoolean,
-  checkFunction,
-  checkOptions,
-  describe,
-} from '../app/api/arguments.js'
+import { badArguments, checkFunction, checkOptions, describe } from '../app/api/arguments.js'
 import { without } from '../core/base/option-set.js'
 import type { OptionSet } from '../core/base/option-set.js'
 import { warnOnce } from '../app/api/warning.js'
@@ -107,14 +101,6 @@ export interface OpenOptions
    * @default A function that emits a process warning of the type `VivariumWarning`.
    */
   readonly onError?: ((error: unknown, context: ErrorContext) => unknown) | undefined
-  /**
-   * The default for the option `clone` of stores and settings: each read and each `update` gets its
-   * own mutable copy of the value, instead of a frozen one. Use it in CommonJS, where JavaScript
-   * silently ignores an assignment to a frozen value unless the file has `'use strict'`.
-   *
-   * @default false
-   */
-  readonly clone?: boolean | undefined
 }
 
 type Auth = OpenOptions['auth']
@@ -129,11 +115,7 @@ export type Deployment =
  * The options that `open` handles itself. Only these are allowed together with the option
  * `session`.
  */
-const SERVICE_OPTIONS: readonly string[] = [
-  'timeout',
-  'onError',
-  'clone',
-] satisfies (keyof OpenOptions)[]
+const SERVICE_OPTIONS: readonly string[] = ['timeout', 'onError'] satisfies (keyof OpenOptions)[]
 /**
  * These options make the process a replica. A client ignores the other options of replicas, so that
  * one program can run as either.
@@ -152,7 +134,6 @@ const OPEN_OPTIONS: OptionSet<OpenOptions> = {
   ...without(JOIN_OPTIONS, 'resume'),
   timeout: true,
   onError: true,
-  clone: true,
   port: true,
   connect: true,
   session: true,
@@ -164,12 +145,11 @@ export function checkOpenOptions(options: OpenOptions): void {
   if (isCoordinator(options)) throw badArguments('open takes a session as an option: { session }')
   checkOptions(options, OPEN_OPTIONS)
   checkTimeout(options.timeout)
-  checkBoolean('clone', options.clone)
   if (options.onError !== undefined) checkFunction("option 'onError'", options.onError)
 }
 
 export function deploymentOf(options: OpenOptions, variables: Variables): Deployment {
-  const { timeout: _timeout, onError: _onError, clone: _clone, ...deploymentOptions } = options
+  const { timeout: _timeout, onError: _onError, ...deploymentOptions } = options
   const { session, connect, maxRequestBytes, ...sessionOptions } = deploymentOptions
   if (session !== undefined) return withSession(session, options)
   const { auth = variables.auth(), ...others } = sessionOptions

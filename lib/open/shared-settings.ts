@@ -8,28 +8,30 @@ import { codeOf, isPromise } from '../core/base/kind.js'
 import { parentOf } from '../core/protocol/path.js'
 import { badArguments, checkBoolean, checkFunction, describe } from '../app/api/arguments.js'
 import { INTERRUPTED, ignoring } from '../app/api/ignored-errors.js'
+import { decodeValue, encodeValue } from '../app/api/value-text.js'
 import type { Coordinator } from '../app/session/coordinator.js'
 import type { ErrorContext } from '../app/session/service.js'
 import { namedPath } from '../recipes/common/named-paths.js'
 import { peekStat } from '../recipes/common/reads.js'
-import { abortable, toJson } from '../recipes/common/requests.js'
+import { abortable } from '../recipes/common/requests.js'
 import { checkTimeoutOptions, withTimeout } from '../recipes/common/timeouts.js'
 import type { TimeoutOptions } from '../recipes/common/timeouts.js'
-import { Config } from '../recipes/state/config.js'
-import { allowingChanges, checkWriteBack, mutableCopy } from '../recipes/state/frozen-values.js'
-import type { CloneOptions } from '../recipes/state/frozen-values.js'
+import { Config, TEXT_OF } from '../recipes/state/config.js'
+import type { InternalConfigOptions } from '../recipes/state/config.js'
+import { copierOf } from '../recipes/state/own-copies.js'
+import type { Copier } from '../recipes/state/own-copies.js'
 import { preserving } from '../recipes/state/preserve-fields.js'
 import type { PreserveOptions } from '../recipes/state/preserve-fields.js'
 import { listening, untilAborted } from './background.js'
 import type { Running } from './background.js'
 import type { Check, Created } from './named-objects.js'
 import type { OpenService } from './open-service.js'
-import { checkSecondPass, frozen } from './validation.js'
+import { checkSecondPass } from './validation.js'
 import type { ValidateOptions, Validator } from './validation.js'
 
 /** The options of {@link Shared.settings}: the initial value, and validation. */
 export interface SettingsOptions<T, V = Validator<T>>
-  extends ValidateOptions<T, V>, PreserveOptions, CloneOptions {
+  extends ValidateOptions<T, V>, PreserveOptions {
   /**
    * The JSON value to use while none is stored, and after the znode was deleted. It must pass
    * `validate`, and is not stored itself.
@@ -37,25 +39,21 @@ export interface SettingsOptions<T, V = Validator<T>>
   readonly initial: T
 }
 
-/**
- * The value type of the underlying `Config`. It serializes to the input of `validate`, which is
- * therefore what gets stored, while `value` has the result of `validate` for readers.
- */
+/** The value type of the underlying `Config`. */
 class Checked<T> {
-  readonly value: T
-  readonly #json: string
+  /** What is stored: the input of `validate`. */
+  readonly text: string
+  /** Returns the result of `validate` for one reader. */
+  readonly copy: Copier<T>
 
   constructor(input: unknown, check: Check<T>, bytesMax?: number) {
-    this.#json = toJson(input, bytesMax)
-    this.value = frozen(check(this.toJSON()))
-  }
-
-  toJSON(): unknown {
-    return JSON.parse(this.#json)
+    const text = encodeValue(input, bytesMax)
+    this.text = text
+    this.copy = copierOf(() => check(decodeValue(text)))
   }
 }
 
-interface Parts<T> extends PreserveOptions, CloneOptions {
+interface Parts<T> extends PreserveOptions {
   readonly service: OpenService
   readonly context: ErrorContext
   readonly config: Config<Checked<T>, Coordinator>
@@ -112,18 +110,12 @@ export class SharedSettings<T = unknown, Input = T> {
   static #make<T>(
     service: OpenService,
     name: string,
-    {
-      initial: initialValue,
-      preserve,
-      clone,
-      validate: validator,
-    }: Partial<SettingsOptions<unknown>>,
+    { initial: initialValue, preserve, validate: validator }: Partial<SettingsOptions<unknown>>,
     check: Check<T>,
   ): Created<SharedSettings<T>> {
     if (initialValue === undefined)
       throw badArguments(`the settings ${describe(name)} need the option 'initial'`)
     checkBoolean('preserve', preserve)
-    checkBoolean('clone', clone)
     const { session } = service
     const context = { kind: 'settings', name } as const
     const path = namedPath('settings', name)
@@ -134,7 +126,12 @@ export class SharedSettings<T = unknown, Input = T> {
       const isEmpty = value === null && session.local.existsSync(path)?.dataLength === 0
       return isEmpty ? initial : new Checked(value, check)
     }
-    const config = new Config<Checked<T>, Coordinator>(session, path, { initial, validate })
+    const options: InternalConfigOptions<Checked<T>> = {
+      initial,
+      validate,
+      [TEXT_OF]: ({ text }) => text,
+    }
+    const config = new Config<Checked<T>, Coordinator>(session, path, options)
     const deleted = new WeakSet<Checked<T>>()
     config.on('invalid', (error) => {
       if (!isDeleted(error)) service.report(error, context)
@@ -149,7 +146,6 @@ export class SharedSettings<T = unknown, Input = T> {
       bytesMax: validator === undefined ? undefined : Infinity,
       deleted,
       preserve,
-      clone,
     })
     return { object, close: () => config.close() }
   }
@@ -175,14 +171,16 @@ export class SharedSettings<T = unknown, Input = T> {
 
   /**
    * The newest valid value that this process knows, or `initial` while none is stored. It comes
-   * from memory, also during an outage, so a change by another process shows a moment later. It is
-   * read-only (deeply frozen): use `update` to change it. With the option `clone`, each access
-   * returns a new mutable copy.
+   * from memory, also during an outage, so a change by another process shows a moment later.
+   *
+   * Each access returns a new copy, so an assignment to `settings.value.field` changes nothing. Use
+   * {@link SharedSettings.update} to change the settings, and keep a large value in a variable
+   * while you read its fields.
    */
   get value(): T {
     const { config, initial, deleted } = this.#parts
     const { fault, value } = config
-    return this.#valueOf(isDeleted(fault) || deleted.has(value) ? initial : value)
+    return (isDeleted(fault) || deleted.has(value) ? initial : value).copy()
   }
 
   /**
@@ -208,10 +206,7 @@ export class SharedSettings<T = unknown, Input = T> {
    * ```
    */
   set(value: Input, options?: TimeoutOptions): Promise<void> {
-    const { service, config, check, initial } = this.#parts
-    const input: unknown = value
-    if (input === Config.shownValue(config)?.value || input === initial.value)
-      checkWriteBack(this.path, value, SharedSettings.prototype, 'set')
+    const { service, config, check } = this.#parts
     return service.callWithSignal(this.path, options, async (signal) => {
       const checked = new Checked(value, check, this.#parts.bytesMax)
       const [{ session }, parent] = [service, parentOf(this.path)]
@@ -229,14 +224,9 @@ export class SharedSettings<T = unknown, Input = T> {
    * resolves with the new value. `change` runs again if another write comes in between (optimistic
    * concurrency), so it should have no side effects.
    *
-   * Without the option `clone`, the value is frozen, and `change` runs again with a copy if
-   * modifying the value throws. Outside strict mode, JavaScript ignores such an assignment, so it
-   * can be lost, and a `change` that returns an equal value can run up to three times. So use
-   * `clone` in CommonJS.
-   *
-   * @param change Gets the value, and returns the new one, which may be its modified argument. It
-   *   may be asynchronous, and its time counts towards the timeout. If it throws, the call rejects
-   *   with that error.
+   * @param change Gets its own copy of the value, and returns the new one, which may be its
+   *   modified argument. It may be asynchronous, and its time counts towards the timeout. If it
+   *   throws, the call rejects with that error.
    * @throws TypeError (`BAD_ARGUMENTS`) if `validate` would convert its own result again, or refuse
    *   it. Use `set` with such a schema.
    * @throws The errors of {@link SharedSettings.set}. It also rejects if the stored value is
@@ -253,25 +243,25 @@ export class SharedSettings<T = unknown, Input = T> {
    * ```
    */
   update(change: (value: T) => Input | Promise<Input>, options?: TimeoutOptions): Promise<T> {
-    const { service, config, initial, check, preserve, clone } = this.#parts
+    const { service, config, initial, check, preserve } = this.#parts
     const target = { session: service.session, path: this.path, validate: check, preserve }
-    const changeValue =
-      clone === true
-        ? change
-        : allowingChanges(change, SharedSettings.prototype, 'update', options?.signal)
     return service.call(this.path, options, async (effective) => {
       checkTimeoutOptions(effective)
       checkFunction('the first argument of update', change)
-      const [timed, limits] = service.limitChange(changeValue, effective)
+      const [timed, limits] = service.limitChange(change, effective)
       let awaited: string | undefined = 'earlier writes of this session or for a response'
       const limited = (old: Checked<T>, signal?: AbortSignal): Checked<T> | Promise<Checked<T>> => {
-        const value = this.#valueOf(old)
+        const value = old.copy()
         checkSecondPass(check, value)
-        const complete = preserving(target, old === initial ? undefined : old.toJSON(), value)
+        const complete = preserving(
+          target,
+          old === initial ? undefined : decodeValue(old.text),
+          value,
+        )
         const toChecked = (next: Input): Checked<T> => {
           awaited = undefined
           const checked = new Checked(complete(next), check, this.#parts.bytesMax)
-          checkSecondPass(check, checked.value)
+          checkSecondPass(check, checked.copy())
           return checked
         }
         awaited = 'the function of the update'
@@ -281,7 +271,7 @@ export class SharedSettings<T = unknown, Input = T> {
       const updated = await withTimeout({ ...target, awaited: () => awaited }, limits, (signal) =>
         config.update((old) => limited(old, signal), { signal }),
       )
-      return this.#valueOf(updated)
+      return updated.copy()
     })
   }
 
@@ -300,26 +290,13 @@ export class SharedSettings<T = unknown, Input = T> {
     const { service, context, config } = this.#parts
     return listening(service, context, listener, (emit, signal) => {
       // The listeners refer to this object, so that it is not collected.
-      const onChange = (checked: Checked<T>): void => emit(this.#valueOf(checked))
+      const onChange = (checked: Checked<T>): void => emit(checked.copy())
       const onInvalid = (error: unknown): void => {
         if (isDeleted(error)) onChange(this.#parts.initial)
       }
       config.on('change', onChange).on('invalid', onInvalid)
       return untilAborted(signal, () => config.off('change', onChange).off('invalid', onInvalid))
     })
-  }
-
-  #valueOf(checked: Checked<T>): T {
-    const { check, clone } = this.#parts
-    if (clone !== true) return checked.value
-    try {
-      // Only `validate` can make new instances of classes, such as a `Date`.
-      return mutableCopy(check(checked.toJSON()))
-      // oxlint-disable-next-line errors/named-catch -- a program's `validate` can throw anything
-    } catch {
-      // A value that was valid stays in use, even if `validate` refuses it by now.
-      return mutableCopy(checked.value)
-    }
   }
 }
 

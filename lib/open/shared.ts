@@ -28,7 +28,6 @@ import type { SingletonJob } from '../recipes/jobs/singleton.js'
 import { RATE_LIMITER_OPTIONS } from '../recipes/limits/rate-limiter.js'
 import { STORE_OPTIONS } from '../recipes/store/store.js'
 import { CONFIG_OPTIONS } from '../recipes/state/config.js'
-import type { CloneOptions } from '../recipes/state/frozen-values.js'
 import { inBackground, retryWithBackoff, reportingAfterAbort, untilAborted } from './background.js'
 import type { Running } from './background.js'
 import { NamedObjects } from './named-objects.js'
@@ -51,7 +50,7 @@ import type { InputOf, OutputOf, ValidateOptions, Validator } from './validation
 const RECENT_SETTINGS_MAX = 32
 
 const SHARED_SCHEDULE_OPTIONS = without(SCHEDULE_OPTIONS, 'signal', 'onError')
-const SETTINGS_OPTIONS = { ...without(CONFIG_OPTIONS, 'resume'), clone: true } as const
+const SETTINGS_OPTIONS = without(CONFIG_OPTIONS, 'resume')
 
 /**
  * The result of {@link open}: the job queues, distributed locks, key-value stores, topics, rate
@@ -92,17 +91,16 @@ export class Shared<S extends Coordinator = Coordinator> {
   readonly #recentSettings = new Set<SharedSettings>()
 
   /** @internal Called only by `open`. */
-  constructor(service: OpenService, defaults: CloneOptions) {
+  constructor(service: OpenService) {
     this.zk = service.session as S
     this.#service = service
     tolerateBlockedThreads(service.session)
     Object.defineProperty(this, SERVICE, { value: service })
-    const cloneOf = ({ clone = defaults.clone }: CloneOptions = {}): boolean | undefined => clone
     this.#queues = new NamedObjects({ validate: true }, (name, options, check) => ({
       object: new SharedQueue(service, name, options?.validate && check),
     }))
     this.#stores = new NamedObjects(without(STORE_OPTIONS, 'timeout'), (name, options, check) => ({
-      object: new SharedStore(service, name, { ...options, clone: cloneOf(options) }, check),
+      object: new SharedStore(service, name, options ?? {}, check),
     }))
     this.#topics = new NamedObjects({ validate: true }, (name, options, check) => ({
       object: new SharedTopic(service, name, options?.validate && check),
@@ -111,7 +109,7 @@ export class Shared<S extends Coordinator = Coordinator> {
       object: new SharedLimit(service, name, options),
     }))
     this.#settings = new NamedObjects(SETTINGS_OPTIONS, (name, options, check) =>
-      SharedSettings.make(service, name, { ...options, clone: cloneOf(options) }, check),
+      SharedSettings.make(service, name, options ?? {}, check),
     )
   }
 

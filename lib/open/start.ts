@@ -42,7 +42,7 @@ export async function start(
   SharedKeys.sweepChildren(session, '/stores', 'store')
   SharedKeys.sweepChildren(session, '/adapters', 'store')
   SharedKeys.sweepChildren(session, '/limits', 'limits')
-  const { timeout, onError, clone } = options
+  const { timeout, onError } = options
   const name = nameOf(deployment)
   const token = variables.token()
   const service = new OpenService(session, { name, timeout, onError, token }, budget)
@@ -51,7 +51,7 @@ export async function start(
     name || 'the service',
     service.timeoutMs,
   )
-  return new Shared(service, { clone })
+  return new Shared(service)
 }
 
 async function sessionOf(deployment: Deployment): Promise<Coordinator> {

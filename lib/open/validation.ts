@@ -155,20 +155,6 @@ export function validated<T>(validator: Validator<T> | undefined, value: unknown
 }
 
 /**
- * Freezes the plain objects and arrays in a result of `validate`, because all readers of a process
- * share it.
- */
-export function frozen<T>(result: T): T {
-  const parts = new Set<unknown>([result])
-  for (const part of parts) {
-    if (typeof part !== 'object' || part === null) continue
-    const isPlain = Array.isArray(part) || Object.getPrototypeOf(part) === Object.prototype
-    if (isPlain) for (const inner of Object.values(Object.freeze(part))) parts.add(inner)
-  }
-  return result
-}
-
-/**
  * Checks that `validate` is idempotent for this result. `update` stores a value that is derived
  * from a result of `validate`, and the next read validates that value again. A conversion such as
  * "multiply by 100" would then be applied twice.

@@ -99,12 +99,6 @@ export class Listeners<Events extends Record<keyof Events, Listener>> {
     )
   }
 
-  /** Calls `run` in the context of the event's oldest listener. */
-  runInContextOf<R>(name: keyof Events & string, run: () => R): R {
-    const [oldest] = this.#of(name)?.inOrder ?? []
-    return oldest === undefined ? run() : oldest.context.run(run)
-  }
-
   has(name: keyof Events & string): boolean {
     return (this.#of(name)?.inOrder.size ?? 0) > 0
   }

@@ -26,6 +26,11 @@ export class Latest<T> {
     for (const iterator of this.#iterators) iterator.push(value)
   }
 
+  /** Like `push`, but each iterator gets its own result of `copy`. */
+  pushCopies(copy: () => T): void {
+    for (const iterator of this.#iterators) iterator.push(copy())
+  }
+
   /**
    * Called when the session has ended. Each iterator returns its unread value, then throws `reason`
    * once. If the session has expired and `resumes` is set, the iterators continue instead.

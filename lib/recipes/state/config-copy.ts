@@ -54,11 +54,6 @@ export class ConfigCopy {
     this.#unread = new UnreadChanges(layout.path)
   }
 
-  /** `values`, if that object has been built since the last change. Never builds it. */
-  get builtValues(): ConfigValues | undefined {
-    return this.#values
-  }
-
   get values(): ConfigValues | undefined {
     if (this.#entries === undefined) return undefined
     return (this.#values ??= Object.freeze(

@@ -4,7 +4,6 @@
  * (value-text.ts). So only a process that reads a value has to parse it.
  */
 import { argumentError, copyData } from '../../app/api/arguments.js'
-import { deepFreeze } from '../../app/api/data.js'
 import type { Stored } from './key-table.js'
 import { bytesOf } from '../../app/api/non-json-values.js'
 import { checkValueSize } from '../../app/api/value-size.js'
@@ -49,16 +48,15 @@ export function checkBeforeCopy(value: unknown): void {
   checkValueSize(bytesOf(value) ?? value, VALUE_BYTES_MAX)
 }
 
-export function isEncodedBytes(stored: Stored): boolean {
+function isEncodedBytes(stored: Stored): boolean {
   return typeof stored === 'string' && stored.startsWith(BYTES)
 }
 
-/** Returns a new Buffer, or a JSON value that is deeply frozen unless `isMutable` is set. */
-export function decodeValue(stored: Stored, isMutable = false): unknown {
+/** Returns a new value in each call. */
+export function decodeValue(stored: Stored): unknown {
   if (typeof stored !== 'string') return stored
   if (isEncodedBytes(stored)) return Buffer.from(stored.slice(BYTES.length), 'base64')
-  const value = valueText.decodeValue(stored)
-  return isMutable ? value : deepFreeze(value)
+  return valueText.decodeValue(stored)
 }
 
 function checkSize(bytes: number): void {

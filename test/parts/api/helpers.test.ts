@@ -17,7 +17,7 @@ test('a listener that was added twice is removed one registration at a time, the
   const listeners = new Listeners<{ e: () => void }>(['e'])
   const listener = (): void => undefined
   const state = () => [listeners.has('e'), listeners.hasOnce('e')]
-  t.deepEqual([state(), listeners.runInContextOf('e', () => 1)], [[false, false], 1])
+  t.deepEqual(state(), [false, false])
   for (const once of [false, true]) listeners.add('e', listener, once)
   t.deepEqual(state(), [true, true])
   listeners.remove('e', listener)

@@ -68,7 +68,7 @@ test('clients, threads and members get their own options', (t) => {
     servers: 'a',
     options: { ...options, resume: true },
   })
-  t.deepEqual(deployment({ AUTH: 'a:b' }, { port: 'p', timeout: 1, clone: true }), {
+  t.deepEqual(deployment({ AUTH: 'a:b' }, { port: 'p', timeout: 1 }), {
     kind: 'thread',
     options: { port: 'p', resume: true },
     auth: 'a:b',
@@ -89,7 +89,6 @@ test('clients, threads and members get their own options', (t) => {
 test('a near miss or a contradiction is refused with the name of its source', (t) => {
   const rows: [Values, object, RegExp][] = [
     [{}, { onError: 1 }, /^option 'onError' must be a function/],
-    [{}, { clone: 1 }, /^option 'clone' must be a boolean/],
     [{}, { session: 1 }, /^option 'session' must be a session, not 1$/],
     [{}, { ...listed, size: 1 }, /^option 'size' is for one directory, but option 'peers' lists/],
     [{ SIZE: '3' }, instance, /^VIVARIUM_SIZE is for one directory.* VIVARIUM_VOTERS$/],

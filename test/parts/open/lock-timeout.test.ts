@@ -7,7 +7,7 @@ import { ensemble as createEnsemble } from '../../../lib/testing/index.js'
 test('a timeout that the program has set ends the wait, if the silence begins in its first half', async (t) => {
   await using ensemble = await createEnsemble({ seed: 1, size: 3 })
   const settings = { name: '', token: undefined, timeout: 2000, onError: () => undefined }
-  const shared = new Shared(new OpenService(await ensemble.join(1), settings), {})
+  const shared = new Shared(new OpenService(await ensemble.join(1), settings))
   await new Promise((resolve) => {
     shared.lock('a', () => new Promise(() => resolve(undefined))).catch(() => undefined)
   })

@@ -6,7 +6,7 @@ import { open } from '../../../lib/index.js'
 import type { Session, Shared } from '../../../lib/index.js'
 import { NamedObjects } from '../../../lib/open/named-objects.js'
 import { RememberedOptions } from '../../../lib/open/remembered-options.js'
-import { checkSecondPass, frozen, validated } from '../../../lib/open/validation.js'
+import { checkSecondPass, validated } from '../../../lib/open/validation.js'
 import { ensemble } from '../../../lib/testing/index.js'
 import type { Ensemble } from '../../../lib/testing/index.js'
 import { warningsOf } from '../recipes/fake-session.js'
@@ -101,10 +101,6 @@ test('the error of a validator says why, with the first five issues of a schema'
     code: 'BAD_ARGUMENTS',
     message: /^update needs .* Use set$/,
   })
-  t.deepEqual(
-    frozen([{}, [null], new Date()]).map((part) => Object.isFrozen(part)),
-    [true, true, false],
-  )
 })
 
 test('each bad argument of an object of open is named', async (t) => {
@@ -131,7 +127,7 @@ test('each bad argument of an object of open is named', async (t) => {
     [() => shared.settings('t'), /^the settings "t" need the option 'initial'$/],
     [() => shared.settings('t', { resume: true } as never), /^unknown option 'resume'/],
     [() => shared.settings('t', { initial: 1, preserve: bad }), /^option 'preserve' must/],
-    [() => shared.settings('t', { initial: 1, clone: bad }), /^option 'clone' must/],
+    [() => shared.store('t', { clone: true } as object), /^unknown option 'clone'/],
   ]
   for (const name of ['signal', 'onError']) {
     rows.push([() => shared.queue('q').work(nothing, { [name]: 1 }), /^unknown option/])

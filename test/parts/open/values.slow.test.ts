@@ -38,10 +38,8 @@ test('update works with defaults, and no reader can change what the others get',
   await store.set('k', {})
   const added = await settings.update(({ tags }) => ({ tags: [...tags, 'a'] }))
   await store.update('k', (value) => ({ tags: [...value!.tags, 'a'] }))
-  for (const value of [added, settings.value, (await store.get('k'))!]) {
-    t.deepEqual(value, { tags: ['a'] })
-    t.throws(() => value.tags.push('b'), { instanceOf: TypeError })
-  }
+  for (const value of [added, settings.value, (await store.get('k'))!]) value.tags.push('b')
+  for (const value of [settings.value, await store.get('k')]) t.deepEqual(value, { tags: ['a'] })
 })
 
 test('validate may fill in the value that it gets', async (t) => {

@@ -60,7 +60,7 @@ async function twoProcesses() {
   const pace = { batchMs: 600_000, observerMsMax: 600_000, diskMs: 600_000 }
   const timing = { ...DEFAULT_REPLICA_TIMING, pace }
   const story = await Story.begin(1, { observers: 1, timing })
-  const open = async (id: number) => new Shared(new OpenService(await story.open(id), SETTINGS), {})
+  const open = async (id: number) => new Shared(new OpenService(await story.open(id), SETTINGS))
   const wakesReader = async (write: (value: number) => Promise<unknown>) => {
     // A heartbeat reports the keys that are no longer used.
     await story.run(10_000)

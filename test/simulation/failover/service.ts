@@ -43,7 +43,7 @@ export class Service {
   async start(session: Coordinator, budget: TimeBudget): Promise<void> {
     const onError = (error: unknown): void => this.#note('onError', error)
     const service = new OpenService(session, { name: '', token: undefined, onError }, budget)
-    this.#shared = new Shared(service, {})
+    this.#shared = new Shared(service)
     await this.hold(this.name)
     const { name } = this
     const [store, queue] = [this.#shared.store(name), this.#shared.queue(name)]

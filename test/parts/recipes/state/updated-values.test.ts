@@ -1,7 +1,6 @@
-// What an update stores: for frozen values, and for fields that `validate` hides.
+// What an update stores: its copy of the value, and the fields that `validate` hides.
 import test from 'ava'
-import { runInThisContext } from 'node:vm'
-import { allowingChanges, mutableCopy } from '../../../../lib/recipes/state/frozen-values.js'
+import { copierOf, ownCopy } from '../../../../lib/recipes/state/own-copies.js'
 import {
   beforeReplacingInvalid,
   preserving,
@@ -115,61 +114,7 @@ test('without preserve, only a real loss warns, once for each of 20 paths', (t) 
   ])
 })
 
-test('outside strict mode, a function runs again only if it may have lost an assignment', (t) => {
-  const original = Object.freeze({ a: 1, b: Object.freeze([1]) })
-  const same = JSON.stringify(original)
-  let runs = 0
-  const target = {
-    update: (change: (value: object) => unknown): unknown =>
-      allowingChanges(
-        (value: object) => {
-          runs += 1
-          return change(value)
-        },
-        target,
-        'update',
-      )(original),
-  }
-  const run = (body: string): unknown => {
-    const code = `(function (target, original) { return target.update((v) => { ${body} }) })`
-    return (runInThisContext(code) as (...args: object[]) => unknown)(target, original)
-  }
-  const rows: [body: string, json: string | undefined, runs: number][] = [
-    ['return null', 'null', 1],
-    ['return { ...v }', same, 2],
-    ['v.a = 2; return v', '{"a":2,"b":[1]}', 2],
-    ['v.c = 2; return v', '{"a":1,"b":[1],"c":2}', 2],
-    ['delete v.a; v.a = 1; return v', '{"b":[1],"a":1}', 2],
-    ['v.b.length = 2; return v', '{"a":1,"b":[1,null]}', 2],
-    ['v.b.pop(); return v', '{"a":1,"b":[]}', 2],
-    ['return v === original ? v : 5', same, 3],
-    ['return v === original ? undefined : 5', undefined, 2],
-    ['v.a = 2; return v.a === 2 ? 5 : undefined', '5', 2],
-    ['if (v === original) return v; throw new Error()', same, 2],
-  ]
-  const hooks = (): unknown => [
-    Error.stackTraceLimit,
-    Object.getOwnPropertyDescriptor(Error, 'prepareStackTrace'),
-  ]
-  const before = hooks()
-  for (const [body, ...expected] of rows) {
-    runs = 0
-    t.deepEqual<unknown, unknown>([JSON.stringify(run(body)), runs], expected, body)
-  }
-  t.deepEqual(hooks(), before)
-  t.throws(() => run('v.b.push(1)'), { name: 'TypeError' })
-  t.throws(() => run('v.a = 2; if (v.a === 2) throw new Error("own"); return v'), {
-    message: 'own',
-  })
-  const failing = (error: string): unknown =>
-    run(`if (v === original) throw new ${error}; return 5`)
-  for (const text of ['readonly property', 'Unable to delete property'])
-    t.is(failing(`TypeError('${text}')`), 5)
-  for (const error of ['TypeError("other")', 'Error("not extensible")'])
-    t.throws(() => failing(error))
-})
-
-test('a mutable copy shares only the objects that their fields do not describe', (t) => {
+test('a copy shares only the objects that their fields do not describe', (t) => {
   const accessor = {
     n: 1,
     get m() {
@@ -178,13 +123,29 @@ test('a mutable copy shares only the objects that their fields do not describe',
   }
   for (const part of [
     null,
-    new Date(),
+    new URL('file:///'),
     accessor,
     { [Symbol('hidden')]: 1 },
     new (class extends Array {})(),
   ])
-    t.is(mutableCopy([part])[0], part)
-  const copy = mutableCopy([one, one])
+    t.is(ownCopy([part])[0], part)
+  const copy = ownCopy([one, one])
   t.not(copy[0], one)
   t.is(copy[0], copy[1])
+})
+
+test('a change to a date, a map, a set or bytes reaches no other copy', (t) => {
+  const make = () => ({
+    date: new Date(1),
+    map: new Map([[{ n: 1 }, [1]]]),
+    set: new Set([{ n: 1 }]),
+    bytes: Buffer.of(1),
+  })
+  const copy = copierOf(make)
+  const { date, map, set, bytes } = copy()
+  date.setTime(2)
+  bytes.fill(2)
+  for (const [key, list] of map) key.n = list.push(2)
+  for (const item of set) item.n = 2
+  t.deepEqual(copy(), make())
 })

@@ -16,7 +16,7 @@ test('any string is a key, and JSON values and bytes reach every process', async
   entries.push(['quotes', '"'.repeat(249_999)], ['bytes', Buffer.alloc(500_000, 7)])
   await Promise.all(entries.map(([key, value]) => one.set(key, value)))
   t.deepEqual([...(await two.ready())], entries)
-  t.true(Object.isFrozen(two.get('😀')))
+  t.not(two.get('😀'), two.get('😀'))
   await world.advance(120_000)
   t.false(namesIn(sessions[2], '/s').some((name) => name.includes('batch')))
   t.deepEqual([...new Store(sessions[2], '/s')], entries)

@@ -1,0 +1,109 @@
+/**
+ * Gives each reader of a store or a config its own copy of a validated value, so that a change to
+ * it reaches no other reader. Copying a result of `validate` costs less than parsing and validating
+ * again, and also separates the default values that a schema puts into all of its results.
+ */
+type Fields = Record<string, unknown>
+
+/** Returns a new copy of one value in each call. */
+export type Copier<T> = () => T
+
+const COPYABLE_PROTOTYPES = new Set<unknown>(
+  [Array, Date, Map, Set, Buffer].map(({ prototype }) => prototype),
+)
+
+/**
+ * @param make Decodes and validates the value. It runs once now. It runs again for each copy only
+ *   if its result has a part that cannot be copied, such as an instance of the program's own class.
+ * @throws The error of the first call of `make`.
+ */
+export function copierOf<T>(make: () => T): Copier<T> {
+  const original = make()
+  if (isCopyableTree(original)) return () => copyParts(original, undefined)
+  return () => {
+    try {
+      return ownCopy(make())
+      // oxlint-disable-next-line errors/named-catch -- a program's `validate` can throw anything
+    } catch {
+      // A value that was valid stays in use, even if `validate` refuses it by now.
+      return ownCopy(original)
+    }
+  }
+}
+
+/** Copies plain objects, arrays, dates, maps, sets and buffers, and shares any other object. */
+export function ownCopy<T>(value: T): T {
+  return copyParts(value, new Map())
+}
+
+/** @param copies `undefined` if `isCopyableTree(value)` holds, which saves all checks. */
+function copyParts<T>(value: T, copies: Map<object, object> | undefined): T {
+  // A recursion would fail on deeply nested values.
+  const unfilled: object[] = []
+  const copyOf = (part: unknown): unknown => {
+    if (typeof part !== 'object' || part === null) return part
+    if (copies !== undefined && !isCopyable(part)) return part
+    if (Buffer.isBuffer(part)) return Buffer.from(part)
+    if (part instanceof Date) return new Date(part)
+    if (copies?.has(part) === true) return copies.get(part)
+    const copy = shallowCopyOf(part)
+    copies?.set(part, copy)
+    unfilled.push(copy)
+    return copy
+  }
+  const root = copyOf(value)
+  for (const copy of unfilled) replaceParts(copy, copyOf)
+  return root as T
+}
+
+function shallowCopyOf(part: object): object {
+  if (Array.isArray(part)) return part.slice()
+  if (part instanceof Map) return new Map(part)
+  return part instanceof Set ? new Set(part) : { ...part }
+}
+
+function replaceParts(whole: object, replace: (part: unknown) => unknown): void {
+  if (Array.isArray(whole)) {
+    for (let at = 0; at < whole.length; at++)
+      if (typeof whole[at] === 'object') whole[at] = replace(whole[at])
+  } else if (whole instanceof Map || whole instanceof Set) {
+    const entries = [...whole.entries()]
+    whole.clear()
+    for (const [key, part] of entries)
+      if (whole instanceof Map) whole.set(replace(key), replace(part))
+      else whole.add(replace(part))
+  } else {
+    const fields = whole as Fields
+    for (const name of Object.keys(fields))
+      if (typeof fields[name] === 'object') fields[name] = replace(fields[name])
+  }
+}
+
+/** True if each object in the value can be copied, and occurs only once. */
+function isCopyableTree(value: unknown): boolean {
+  const objects = new Set<object>()
+  const add = (part: unknown): boolean => {
+    if (typeof part !== 'object' || part === null) return true
+    return !objects.has(part) && isCopyable(part) && objects.add(part).has(part)
+  }
+  if (!add(value)) return false
+  // The loop also visits the objects that it adds.
+  for (const object of objects) if (!partsOf(object).every(add)) return false
+  return true
+}
+
+function partsOf(whole: object): unknown[] {
+  if (whole instanceof Map) return [...whole.keys(), ...whole.values()]
+  if (whole instanceof Set) return [...whole]
+  return Buffer.isBuffer(whole) ? [] : Object.values(whole)
+}
+
+function isCopyable(part: object): boolean {
+  const prototype: unknown = Object.getPrototypeOf(part)
+  if (prototype !== Object.prototype) return COPYABLE_PROTOTYPES.has(prototype)
+  // A copy of the fields would lose hidden ones, and an accessor must follow the other fields.
+  return Reflect.ownKeys(part).every((name) => {
+    const field = Object.getOwnPropertyDescriptor(part, name)!
+    return typeof name === 'string' && field.enumerable === true && 'value' in field
+  })
+}

@@ -1,0 +1,109 @@
+// Each read, listener and update gets its own copy of a value.
+import { runInThisContext } from 'node:vm'
+import test from 'ava'
+import { Config, ConfigSet, Store } from '../../../lib/recipes/index.js'
+import { inBoth, services } from './support.js'
+
+interface Cart {
+  items: string[]
+}
+
+const cart = (): Cart => ({ items: ['tea'] })
+
+inBoth(test, 'a change to a read value reaches nobody else', async (t, { one }) => {
+  const defaults = cart()
+  for (const validate of [undefined, (): Cart => ({ ...defaults })]) {
+    const store = one.store<Cart>('s', { validate })
+    const recipe = new Store<Cart>(one.zk, store.path, { validate })
+    const settings = await one.settings<Cart>('s', { initial: cart(), validate })
+    await store.set('k', cart())
+    const options = { initial: cart(), validate: validate ?? ((value: unknown) => value as Cart) }
+    const config = new Config(one.zk, `/config-${typeof validate}`, options)
+    const set = new ConfigSet(one.zk, '/set')
+    await Promise.all([config.ready(), set.change({ k: cart() })])
+    const reads = [
+      () => store.get('k'),
+      async () => (await store.entry('k'))?.value,
+      async () => (await store.entries())[0]?.[1],
+      () => recipe.get('k'),
+      () => config.value,
+      () => config.ready(),
+      () => config.update((value) => value),
+      async () => (await config[Symbol.asyncIterator]().next()).value,
+      async () => (await set.ready())['k'] as Cart,
+      () => set.values!['k'] as Cart,
+      () => settings.value,
+      () => settings.update((value) => value),
+    ]
+    for (const read of [...reads, ...reads]) t.is((await read())?.items.push('milk'), 2)
+  }
+})
+
+inBoth(test, 'each listener gets its own copy', async (t, { one, world }) => {
+  const store = one.store<Cart>('s')
+  const settings = await one.settings('s', { initial: { items: [''] } })
+  const lengths: number[] = []
+  const add = (value?: Cart): unknown => lengths.push(value!.items.push('milk'))
+  const config = new Config(one.zk, '/config', { validate: (value) => value as Cart })
+  const set = new ConfigSet(one.zk, '/set')
+  await Promise.all([config.set({ items: [] }), set.ready()])
+  await config.ready()
+  for (const key of [undefined, undefined, 'k', 'k']) {
+    config.on('change', add)
+    set.on('change', (values) => add(values['k'] as Cart))
+    store.onChange(({ value }) => add(value), { key })
+    settings.onChange(add)
+  }
+  await Promise.all([store.set('k', cart()), settings.set(cart())])
+  await Promise.all([config.set(cart()), set.change({ k: cart() })])
+  await world.advance(100)
+  t.is(lengths.join(''), '2'.repeat(16))
+})
+
+inBoth(test, 'a sloppy update runs once and loses nothing', async (t, { one }) => {
+  const updateTwice = runInThisContext(`async (object, ...args) => {
+    let runs = 0
+    await object.update(...args, (value) => (runs++, value))
+    const result = await object.update(...args, (value) => (value.n++, { ...value, runs: ++runs }))
+    return result
+  }`) as (object: object, ...args: string[]) => Promise<unknown>
+  for (const store of [one.store('s'), new Store(one.zk, '/s')]) {
+    await store.set('k', { n: 1 })
+    await updateTwice(store, 'k')
+    t.deepEqual(await store.get('k'), { n: 2, runs: 2 })
+  }
+  const settings = await one.settings('s', { initial: { n: 1 } })
+  t.deepEqual(await updateTwice(settings), { n: 2, runs: 2 })
+})
+
+inBoth(
+  test,
+  'a changed copy keeps hidden fields, and an invalid value is absent',
+  async (t, { one, two, errors }) => {
+    const validate = (value: unknown): Cart => ({ items: (value as Cart).items })
+    const store = one.store('s', { validate, preserve: true })
+    await two.store('s').set('k', { ...cart(), newer: true })
+    await store.update('k', (value) => (value!.items.push('milk'), value))
+    t.deepEqual(await two.store('s').get('k'), { items: ['tea', 'milk'], newer: true })
+    await two.store('s').set('k', null)
+    t.deepEqual([await store.get('k'), await store.has('k'), errors.length], [undefined, false, 1])
+  },
+)
+
+test('settings have their own class instances, and keep a value that was valid', async (t) => {
+  const { one } = await services(t, 'replicas')
+  let isValid = true
+  const validate = (value: unknown): URL | false => isValid && new URL(value as string)
+  const settings = await one.settings<unknown>('s', { initial: 'file:///', validate })
+  t.not(settings.value, settings.value)
+  isValid = false
+  t.is(String(settings.value), 'file:///')
+})
+
+inBoth(test, 'a change to a map in settings is stored only by a write', async (t, { one, two }) => {
+  const options = { initial: { since: new Map([['a', new Date(1)]]) } }
+  const settings = await one.settings('s', options)
+  settings.value.since.clear()
+  await settings.update((value) => (value.since.get('a')!.setTime(2), value))
+  t.deepEqual((await two.settings('s', options)).value, { since: new Map([['a', new Date(2)]]) })
+})
