@@ -6,7 +6,7 @@
 import { withoutContext } from '../app/api/caller-context.js'
 import { codeOf, isPromise } from '../core/base/kind.js'
 import { parentOf } from '../core/protocol/path.js'
-import { badArguments, checkBoolean, checkFunction, describe } from '../app/api/arguments.js'
+import { badArguments, checkFunction, describe } from '../app/api/arguments.js'
 import { INTERRUPTED, ignoring } from '../app/api/ignored-errors.js'
 import { decodeValue, encodeValue } from '../app/api/value-text.js'
 import type { Coordinator } from '../app/session/coordinator.js'
@@ -21,7 +21,6 @@ import type { InternalConfigOptions } from '../recipes/state/config.js'
 import { copierOf } from '../recipes/state/own-copies.js'
 import type { Copier } from '../recipes/state/own-copies.js'
 import { preserving } from '../recipes/state/preserve-fields.js'
-import type { PreserveOptions } from '../recipes/state/preserve-fields.js'
 import { listening, untilAborted } from './background.js'
 import type { Running } from './background.js'
 import type { Check, Created } from './named-objects.js'
@@ -30,8 +29,7 @@ import { checkSecondPass } from './validation.js'
 import type { ValidateOptions, Validator } from './validation.js'
 
 /** The options of {@link Shared.settings}: the initial value, and validation. */
-export interface SettingsOptions<T, V = Validator<T>>
-  extends ValidateOptions<T, V>, PreserveOptions {
+export interface SettingsOptions<T, V = Validator<T>> extends ValidateOptions<T, V> {
   /**
    * The JSON value to use while none is stored, and after the znode was deleted. It must pass
    * `validate`, and is not stored itself.
@@ -53,7 +51,7 @@ class Checked<T> {
   }
 }
 
-interface Parts<T> extends PreserveOptions {
+interface Parts<T> {
   readonly service: OpenService
   readonly context: ErrorContext
   readonly config: Config<Checked<T>, Coordinator>
@@ -110,12 +108,11 @@ export class SharedSettings<T = unknown, Input = T> {
   static #make<T>(
     service: OpenService,
     name: string,
-    { initial: initialValue, preserve, validate: validator }: Partial<SettingsOptions<unknown>>,
+    { initial: initialValue, validate: validator }: Partial<SettingsOptions<unknown>>,
     check: Check<T>,
   ): Created<SharedSettings<T>> {
     if (initialValue === undefined)
       throw badArguments(`the settings ${describe(name)} need the option 'initial'`)
-    checkBoolean('preserve', preserve)
     const { session } = service
     const context = { kind: 'settings', name } as const
     const path = namedPath('settings', name)
@@ -145,7 +142,6 @@ export class SharedSettings<T = unknown, Input = T> {
       check,
       bytesMax: validator === undefined ? undefined : Infinity,
       deleted,
-      preserve,
     })
     return { object, close: () => config.close() }
   }
@@ -230,7 +226,8 @@ export class SharedSettings<T = unknown, Input = T> {
    * @throws TypeError (`BAD_ARGUMENTS`) if `validate` would convert its own result again, or refuse
    *   it. Use `set` with such a schema.
    * @throws The errors of {@link SharedSettings.set}. It also rejects if the stored value is
-   *   invalid, which `set` can repair.
+   *   invalid, which `set` can repair, or if the stored fields that `validate` leaves out have no
+   *   clear place in the result. Otherwise those are kept.
    * @example
    * ```ts
    * import { open } from 'vivarium'
@@ -243,8 +240,8 @@ export class SharedSettings<T = unknown, Input = T> {
    * ```
    */
   update(change: (value: T) => Input | Promise<Input>, options?: TimeoutOptions): Promise<T> {
-    const { service, config, initial, check, preserve } = this.#parts
-    const target = { session: service.session, path: this.path, validate: check, preserve }
+    const { service, config, initial, check } = this.#parts
+    const target = { session: service.session, path: this.path, validate: check }
     return service.call(this.path, options, async (effective) => {
       checkTimeoutOptions(effective)
       checkFunction('the first argument of update', change)

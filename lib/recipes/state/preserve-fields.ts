@@ -1,46 +1,18 @@
 /**
- * Implements the option `preserve` of `Store` and `Config`. `validate` can hide stored fields from
- * the function of an `update`, as an older schema does after a rollback. Writing that function's
- * result would then lose those fields. With `preserve`, a three-way merge puts them back, and the
- * update rejects if the merge is ambiguous. Without the option, a warning reports the loss.
+ * Keeps an older schema from erasing newer data. `validate` can hide stored fields from the
+ * function of an `update`, as it does after a rollback. A three-way merge puts them back into the
+ * function's result, and the update rejects if the merge is ambiguous.
  *
- * The three inputs are `stored` (the stored JSON), `seen` (what `validate` made of it) and `next`
- * (the function's result).
+ * The three inputs are `stored` (the stored value), `seen` (what `validate` made of it) and `next`
+ * (the function's result). A Date, a Map, a Set and bytes are merged as whole values.
  */
+import { isDeepStrictEqual, types } from 'node:util'
 import { isBytes } from '../../core/base/kind.js'
 import { refusalError } from '../../app/api/refusal.js'
 import { ignore } from '../../app/api/ignored-errors.js'
-import { warn } from '../../app/api/warning.js'
-import type { Coordinator } from '../../app/session/coordinator.js'
-import { bytesOf, warnOfEmptied } from '../../app/api/non-json-values.js'
-import { stringify } from '../common/requests.js'
+import { copyValue, encodeValue } from '../../app/api/value-text.js'
 
-/** Paths may come from data, so a session emits only this many warnings. */
-const WARNINGS_MAX = 20
-
-/** The option that protects stored data from a process with an older schema. */
-export interface PreserveOptions {
-  /**
-   * If true, `update` keeps the stored fields that `validate` leaves out, as an older schema does
-   * after a rollback. The update rejects with `BAD_DATA` if it cannot tell where those fields
-   * belong, or if a store's `validate` refuses the stored value. If false, the fields are dropped,
-   * and a warning reports the loss.
-   *
-   * With this option, an array element keeps its hidden fields when it moves within its array, and
-   * an object that you rebuild counts as a change of the original. The update rejects if your
-   * function moves an object with hidden data to another field or array. It also rejects if the
-   * function changes an array element that has hidden or replaced fields, an array that has hidden
-   * elements, or a field that `validate` has renamed.
-   *
-   * A session warns once for each name and kind of loss, and at most 20 times.
-   *
-   * @default false
-   */
-  readonly preserve?: boolean | undefined
-}
-
-interface UpdateContext extends PreserveOptions {
-  readonly session: Coordinator
+interface UpdateContext {
   readonly path: string
   readonly validate: (value: unknown) => unknown
 }
@@ -51,7 +23,7 @@ type Fields = Record<string, unknown>
 interface Part {
   /**
    * The object itself, as the function of the update has received or returned it. `plain` is its
-   * JSON copy, and `text` its JSON.
+   * copy, and `text` its stored form.
    */
   readonly object: unknown
   readonly plain: object
@@ -64,27 +36,9 @@ interface Part {
   readonly hasHidden: boolean
 }
 
-/**
- * The warnings of lost data that a session has emitted. Each of its namespaces counts separately.
- */
-class LossWarnings {
-  readonly #messages = new WeakMap<Coordinator, Set<string>>()
-
-  warnOnce(session: Coordinator, message: string): void {
-    const messages = this.#messages.get(session) ?? new Set()
-    if (messages.has(message) || messages.size === WARNINGS_MAX) return
-    this.#messages.set(session, messages.add(message))
-    warn(message)
-  }
-}
-
-/**
- * Call this before an update overwrites a value that `validate` refuses. Warns, or throws
- * `BAD_DATA` with the option `preserve`.
- */
-export function beforeReplacingInvalid(context: UpdateContext): void {
-  if (context.preserve === true) throw refusal(context, "'validate' refuses the stored value")
-  warnOfLoss(context, "a stored value that 'validate' refuses")
+/** The error of an update whose key has a value that `validate` refuses. */
+export function invalidStoredValue(path: string): Error {
+  return refusal(path, "'validate' refuses the stored value, which a newer schema may have written")
 }
 
 /**
@@ -100,31 +54,23 @@ export function preserving(
   shown: unknown,
 ): (next: unknown) => unknown {
   const seen = stored === undefined || stored === shown ? undefined : tryCopy(shown)
-  const { preserve, validate } = context
-  const isHidden = preserve === true ? !isSame(stored, seen) : lacksParts(stored, seen)
-  const parts = preserve === true && isHidden ? partsOf(shown, seen, stored) : []
+  const { path, validate } = context
+  const isHidden = seen !== undefined && !isSame(stored, seen)
+  const parts = isHidden ? partsOf(shown, seen, stored) : []
+  const cannotMerge = seen === undefined && lacksParts(stored, shown)
   return (next) => {
-    if (preserve === true && seen === undefined && lacksParts(stored, shown))
-      throw refusal(context, "'validate' leaves out stored data, and its result is not JSON")
-    const plain = seen !== undefined && isHidden ? tryCopy(next) : undefined
+    if (cannotMerge)
+      throw refusal(path, "'validate' leaves out stored data, and its result cannot be stored")
+    const plain = isHidden ? tryCopy(next) : undefined
     if (plain === undefined) return next
     const whole = merge(stored, seen, plain)
-    if (preserve !== true) {
-      if (whole === undefined || lacksParts(whole, plain))
-        warnOfLoss(context, "stored fields that 'validate' leaves out")
-      return next
-    }
-    warnOfEmptied(next, stringify(plain))
     // A preserved field must not change the value that readers get, which could happen if
     // `validate` renames that field.
     const read = (value: unknown): unknown => tryCopy(validate(tryCopy(value)))
     const wanted = read(plain)
     const isClear = whole !== undefined && !movesHidden(parts, partsOf(next, plain))
     if (isClear && isSame(read(whole), wanted)) return whole
-    throw refusal(
-      context,
-      "its result has no clear place for stored data that 'validate' leaves out",
-    )
+    throw refusal(path, "its result has no clear place for stored data that 'validate' leaves out")
   }
 }
 
@@ -142,8 +88,10 @@ function merge(stored: unknown, seen: unknown, next: unknown): unknown {
     }
     return [...fields.values()].includes(undefined) ? undefined : Object.fromEntries(fields)
   }
-  if (!Array.isArray(stored) || !Array.isArray(seen) || !Array.isArray(next))
-    return isSame(seen, next) ? stored : next
+  if (!Array.isArray(stored) || !Array.isArray(seen) || !Array.isArray(next)) {
+    if (isSame(seen, next)) return stored
+    return isCollection(seen) && isCollection(next) && hides(stored, seen) ? undefined : next
+  }
   if (stored.length === seen.length) return mergeItems(stored, seen, next)
   if (!hides(stored, seen)) return next
   return isSame(seen, next) ? stored : undefined
@@ -154,13 +102,13 @@ function merge(stored: unknown, seen: unknown, next: unknown): unknown {
  * form.
  */
 function mergeItems(stored: unknown[], seen: unknown[], next: unknown[]): unknown {
-  const unused = new Map<string, number[]>(seen.map((item) => [stringify(item), []]))
-  for (const [at, item] of seen.entries()) unused.get(stringify(item))!.push(at)
-  const texts = next.map(stringify)
+  const unused = new Map<string, number[]>(seen.map((item) => [textOf(item), []]))
+  for (const [at, item] of seen.entries()) unused.get(textOf(item))!.push(at)
+  const texts = next.map(textOf)
   const sources = texts.map((text) => unused.get(text)?.shift())
   const [hasNew, remaining] = [sources.includes(undefined), new Set(texts)]
   for (const [at, item] of seen.entries()) {
-    const text = stringify(item)
+    const text = textOf(item)
     // A missing item may have been edited into a new one. Among equal items, it is unknown which
     // one was removed.
     const isInDoubt = unused.get(text)!.length > 0 && (hasNew || remaining.has(text))
@@ -172,9 +120,9 @@ function mergeItems(stored: unknown[], seen: unknown[], next: unknown[]): unknow
 }
 
 function partsOf(object: unknown, plain: unknown, stored?: unknown, at = ''): Part[] {
-  if (typeof plain !== 'object' || plain === null) return []
+  if (!Array.isArray(plain) && !isFields(plain) && !isCollection(plain)) return []
   const inner = Object.entries(plain).flatMap(([name, value]) => {
-    const step = Array.isArray(plain) ? '\0' : stringify(name)
+    const step = Array.isArray(plain) ? '\0' : textOf(name)
     return partsOf(
       (object as Fields | null)?.[name],
       value,
@@ -183,7 +131,7 @@ function partsOf(object: unknown, plain: unknown, stored?: unknown, at = ''): Pa
     )
   })
   const hasHidden = stored !== undefined && hides(stored, plain)
-  return [{ object, plain, text: stringify(plain), at, hasHidden }, ...inner]
+  return [{ object, plain, text: textOf(plain), at, hasHidden }, ...inner]
 }
 
 /**
@@ -210,10 +158,11 @@ function movesHidden(before: Part[], after: Part[]): boolean {
     .some((field) => fields.has(field))
 }
 
+const textOf = (value: unknown): string => encodeValue([value], Infinity)
 const stateOf = ({ at, text }: Part): string => at + text
 /** Within an array, only its content identifies a part. */
 const nameOf = (part: Part): string => (part.at.includes('\0') ? stateOf(part) : part.at)
-const fieldsOf = ({ plain }: Part): string[] => Object.entries(plain).map(stringify)
+const fieldsOf = ({ plain }: Part): string[] => Object.entries(plain).map(textOf)
 
 function without(parts: Part[], others: Part[], keyOf: (part: Part) => string): Part[] {
   const keys = new Set(others.map(keyOf))
@@ -225,7 +174,14 @@ function without(parts: Part[], others: Part[], keyOf: (part: Part) => string): 
  * does not count.
  */
 function hides(stored: unknown, seen: unknown): boolean {
-  if (!areAlike(stored, seen)) return stored !== seen
+  if (isCollection(seen) && typeof stored === 'object' && stored !== null)
+    return hides(
+      isCollection(stored) || Array.isArray(stored) ? [...stored] : Object.entries(stored),
+      [...seen],
+    )
+  // A date that `validate` has parsed has all the information of its text.
+  if (types.isDate(seen) && typeof stored === 'string') return seen.toJSON() !== stored
+  if (!areAlike(stored, seen)) return !isDeepStrictEqual(stored, seen)
   return Object.entries(stored as Fields).some(([name, value]) =>
     hides(value, (seen as Fields)[name]),
   )
@@ -242,9 +198,9 @@ function lacksParts(whole: unknown, part: unknown): boolean {
   )
 }
 
-/** Compares JSON values. The order of fields does not count. */
+/** Compares stored values. The order of fields does not count. */
 function isSame(left: unknown, right: unknown): boolean {
-  if (!areAlike(left, right)) return left === right
+  if (!areAlike(left, right)) return isDeepStrictEqual(left, right)
   const [entries, other] = [Object.entries(left as Fields), right as Fields]
   return (
     entries.length === Object.keys(other).length &&
@@ -258,25 +214,24 @@ function areAlike(left: unknown, right: unknown): boolean {
 }
 
 function isFields(value: unknown): value is Fields {
-  return typeof value === 'object' && value !== null && !Array.isArray(value) && !isBytes(value)
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) return false
+  return !isBytes(value) && !types.isDate(value) && !isCollection(value)
 }
 
-/** Returns `undefined` for bytes, and for a value that JSON cannot express. */
+function isCollection(value: unknown): value is Iterable<unknown> {
+  return types.isMap(value) || types.isSet(value)
+}
+
+/** Returns `undefined` for a value that cannot be stored. */
 function tryCopy(value: unknown): unknown {
   try {
-    return bytesOf(value) === undefined ? JSON.parse(stringify(value)) : undefined
+    return copyValue(value)
   } catch (error) {
-    return ignore(error, 'copy a value as JSON', 'BAD_ARGUMENTS')
+    return ignore(error, 'copy a value', 'BAD_ARGUMENTS', 'DATA_TOO_LARGE')
   }
 }
 
-function refusal({ path }: UpdateContext, reason: string): Error {
+function refusal(path: string, reason: string): Error {
   const message = `an update of ${path} has written nothing, because ${reason}`
   return refusalError({ code: 'BAD_DATA', message })
-}
-
-/** The warning names no key and no field, because those may be secrets. */
-function warnOfLoss({ session, path }: UpdateContext, what: string): void {
-  const message = `an update of ${path} drops ${what}. The option 'preserve' keeps such data`
-  session.context.of(LossWarnings).warnOnce(session, message)
 }

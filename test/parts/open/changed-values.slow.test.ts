@@ -88,13 +88,11 @@ inBoth(test, 'an update that returns its unchanged argument writes it', async (t
 
 inBoth(
   test,
-  'a change to the argument keeps the fields that `preserve` protects',
+  'a change to the argument keeps the fields that `validate` hides',
   async (t, { one, two }) => {
     const validate = (value: unknown): { n: number } => ({ n: (value as { n: number }).n })
     await two.store('s').set('k', { n: 1, newer: true })
-    await one
-      .store('s', { validate, preserve: true })
-      .update('k', (value) => Object.assign(value!, { n: 2 }))
+    await one.store('s', { validate }).update('k', (value) => Object.assign(value!, { n: 2 }))
     t.deepEqual(await two.store('s').get('k'), { n: 2, newer: true })
   },
 )

@@ -38,7 +38,7 @@ test('the error of validate comes before that of the size', async (t) => {
   const validate = (value: unknown): unknown => value !== TEXT && {}
   const queue = one.queue<unknown>('q', { validate })
   const store = one.store<unknown>('s', { validate })
-  const settings = await one.settings<unknown>('s', { initial: {}, validate, preserve: true })
+  const settings = await one.settings<unknown>('s', { initial: {}, validate })
   await settings.set({ hidden: 1 })
   const calls: ((value: unknown) => Promise<unknown>)[] = [
     (value) => queue.put(value),

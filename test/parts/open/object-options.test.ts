@@ -126,7 +126,7 @@ test('each bad argument of an object of open is named', async (t) => {
     [() => shared.store('s', { timeout: 1 } as object), /^unknown option 'timeout'/],
     [() => shared.settings('t'), /^the settings "t" need the option 'initial'$/],
     [() => shared.settings('t', { resume: true } as never), /^unknown option 'resume'/],
-    [() => shared.settings('t', { initial: 1, preserve: bad }), /^option 'preserve' must/],
+    [() => shared.store('t', { preserve: true } as object), /^unknown option 'preserve'/],
     [() => shared.store('t', { clone: true } as object), /^unknown option 'clone'/],
   ]
   for (const name of ['signal', 'onError']) {

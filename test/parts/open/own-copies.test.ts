@@ -81,7 +81,7 @@ inBoth(
   'a changed copy keeps hidden fields, and an invalid value is absent',
   async (t, { one, two, errors }) => {
     const validate = (value: unknown): Cart => ({ items: (value as Cart).items })
-    const store = one.store('s', { validate, preserve: true })
+    const store = one.store('s', { validate })
     await two.store('s').set('k', { ...cart(), newer: true })
     await store.update('k', (value) => (value!.items.push('milk'), value))
     t.deepEqual(await two.store('s').get('k'), { items: ['tea', 'milk'], newer: true })

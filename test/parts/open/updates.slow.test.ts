@@ -2,7 +2,6 @@
 // hides.
 import test from 'ava'
 import { Config, ConfigSet } from '../../../lib/recipes/index.js'
-import { warningsLike } from '../../support.js'
 import { codeOf } from '../recipes/support.js'
 import { inBoth, services } from './support.js'
 
@@ -78,8 +77,8 @@ inBoth(test, 'the first set of settings comes before the next request', async (t
   t.is(await settings.update((n) => n), 2)
 })
 
-inBoth(test, 'with preserve, update keeps hidden data or rejects', async (t, { one, two }) => {
-  const options = { validate: older, preserve: true }
+inBoth(test, 'update keeps hidden data or rejects', async (t, { one, two }) => {
+  const options = { validate: older }
   const store = one.store('s', options)
   const settings = await one.settings('s', { ...options, initial: EMPTY })
   const config = new Config(one.zk, settings.path, options)
@@ -116,34 +115,13 @@ test('a preserved field does not undo the update, and a replaced value stays', a
     const { old, name } = value as Record<string, string>
     return { name: old ?? name, theme: 'light' }
   }
-  const store = one.store('s', { validate, preserve: true })
+  const store = one.store('s', { validate })
   const rename = (): Promise<object> => store.update('k', (user) => ({ ...user, name: 'bo' }))
   await store.set('k', { old: 'ann' })
   t.is(await codeOf(rename()), 'BAD_DATA')
   await store.set('k', { name: 'ann', theme: 'neon' })
   await rename()
   t.deepEqual(await two.store('s').get('k'), { name: 'bo', theme: 'neon' })
-  t.throws(() => one.store('s', { preserve: 1 as never }), { code: 'BAD_ARGUMENTS' })
-})
-
-test('without preserve, update drops hidden data and warns once', async (t) => {
-  const warnings = warningsLike(t, /an update of/)
-  const { one, two } = await services(t, 'replicas')
-  const store = one.store('s', { validate: older })
-  const settings = await one.settings('s', { validate: older, initial: NEWER })
-  for (const n of [1, 1, -1, -1]) {
-    await settings.update((cart) => cart)
-    await two.store('s').set('k', { ...NEWER, n })
-    await store.update('k', (cart = EMPTY) => cart)
-    t.deepEqual(await two.store('s').get('k'), n < 0 ? EMPTY : older(NEWER))
-  }
-  await settings.set(NEWER)
-  await settings.update((cart) => cart)
-  t.is((await warnings()).length, 3)
-  t.regex(
-    (await warnings()).join(),
-    /stores.s drops stored fields.*stores.s drops a stored value.*settings.s drops/,
-  )
 })
 
 test('a refinement of zod that throws gives BAD_DATA, unlike an asynchronous one', async (t) => {
@@ -181,13 +159,13 @@ inBoth(test, 'changes of a ConfigSet keep their order, and travel together', asy
   }
 })
 
-test('with preserve, hidden data is neither lost nor misplaced by a move', async (t) => {
+test('hidden data is neither lost nor misplaced by a move', async (t) => {
   const { one, two } = await services(t, 'replicas')
   const validate = (value: unknown): object =>
     JSON.parse(JSON.stringify(value).replace('neon', 'light'), (name, field: unknown) =>
       name === 'note' ? undefined : field,
     ) as object
-  const store = one.store('s', { validate, preserve: true })
+  const store = one.store('s', { validate })
   type Value = Record<'x' | 'y', object> & { list: object[] }
   const rows: [stored: object, change: (value: Value) => object, result?: object][] = [
     [{ list: [A], x: [] }, ({ list }) => ({ list: [], x: list })],

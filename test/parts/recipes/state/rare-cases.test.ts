@@ -40,7 +40,6 @@ test('each refusal of a counter, a config or a config set names its cause', asyn
       () => new Config(zk, '/c', undefined as never),
       /^option 'validate' must be a function, not undefined$/,
     ],
-    [() => new Config(zk, '/c', { validate, preserve: bad }), /^option 'preserve' must/],
     [() => new Config(zk, '/c', { validate, resume: bad }), /^option 'resume' must/],
     [() => config.update(bad), /^the first argument of Config.update\(\) must be a function$/],
     [

@@ -1,11 +1,7 @@
 // What an update stores: its copy of the value, and the fields that `validate` hides.
 import test from 'ava'
 import { copierOf, ownCopy } from '../../../../lib/recipes/state/own-copies.js'
-import {
-  beforeReplacingInvalid,
-  preserving,
-} from '../../../../lib/recipes/state/preserve-fields.js'
-import { fakeSession, warningsOf } from '../fake-session.js'
+import { preserving } from '../../../../lib/recipes/state/preserve-fields.js'
 
 /** Hides each field `h`, and each item 'h'. */
 const validate = (value: unknown): unknown =>
@@ -16,8 +12,8 @@ const validate = (value: unknown): unknown =>
 const [one, two, hidden] = [{ n: 1 }, { n: 2 }, { n: 1, h: 1 }]
 const REFUSAL = 'an update of /p has written nothing, because'
 
-test('preserve puts hidden data back where its place is clear, and refuses otherwise', (t) => {
-  const context = { session: fakeSession(), path: '/p', validate, preserve: true }
+test('an update puts hidden data back where its place is clear, and refuses otherwise', (t) => {
+  const context = { path: '/p', validate }
   const rows: [stored: unknown, next: unknown, whole?: unknown][] = [
     [hidden, two, { n: 2, h: 1 }],
     [hidden, {}, { h: 1 }],
@@ -75,43 +71,28 @@ test('preserve puts hidden data back where its place is clear, and refuses other
   const complete = preserving(context, { a: hidden, b: one }, shown)
   t.deepEqual(complete({ ...shown }), { a: hidden, b: one })
   t.throws(() => complete({ a: shown.b, b: shown.a }), { message })
-  t.throws(() => preserving(context, hidden, { n: 1n })(one), {
-    message: `${REFUSAL} 'validate' leaves out stored data, and its result is not JSON`,
-  })
-  t.throws(() => beforeReplacingInvalid(context), {
-    message: `${REFUSAL} 'validate' refuses the stored value`,
+  t.throws(() => preserving(context, hidden, { n: Symbol('n') })(one), {
+    message: `${REFUSAL} 'validate' leaves out stored data, and its result cannot be stored`,
   })
 })
 
-test('without preserve, only a real loss warns, once for each of 20 paths', (t) => {
-  const advice = "The option 'preserve' keeps such data"
-  const rows = [
-    [hidden, two, true],
-    [[hidden], [two], true],
-    [hidden, hidden, false],
-    [{ a: hidden }, {}, false],
-    [one, {}, false],
-    [undefined, one, false],
-  ] as const
-  for (const [stored, next, isLoss] of rows) {
-    const complete = preserving(
-      { session: fakeSession(), path: '/p', validate },
-      stored,
-      stored && validate(stored),
-    )
-    t.deepEqual(
-      warningsOf(() => t.is(complete(next), next)),
-      isLoss ? [`an update of /p drops stored fields that 'validate' leaves out. ${advice}`] : [],
-    )
+test('an update keeps typed values whole, and loses nothing that is hidden in a map', (t) => {
+  const context = {
+    path: '/p',
+    validate: (value: unknown) => ({ ...(value as object), h: undefined }),
   }
-  const session = fakeSession()
-  const warnings = warningsOf(() => {
-    for (let at = 0; at < 50; at++)
-      beforeReplacingInvalid({ session, path: `/${at >> 1}`, validate })
+  const typed = (n: number) => ({
+    date: new Date(n),
+    map: new Map([[n, n]]),
+    set: new Set([n]),
+    bytes: Buffer.alloc(3 - n),
+    list: [BigInt(n), NaN],
   })
-  t.deepEqual(warnings.slice(19), [
-    `an update of /19 drops a stored value that 'validate' refuses. ${advice}`,
-  ])
+  t.deepEqual(preserving(context, { ...typed(1), h: 1 }, typed(1))(typed(2)), { ...typed(2), h: 1 })
+  const mapOf = (item: object) => ({ map: new Map([['k', item]]) })
+  const complete = preserving({ path: '/p', validate: () => 1 }, mapOf(hidden), mapOf(one))
+  t.deepEqual(complete({ ...mapOf(one), n: 1 }), { ...mapOf(hidden), n: 1 })
+  t.throws(() => complete(mapOf(two)), { code: 'BAD_DATA' })
 })
 
 test('a copy shares only the objects that their fields do not describe', (t) => {

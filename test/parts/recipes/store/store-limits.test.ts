@@ -19,7 +19,7 @@ async function alone(t: ExecutionContext): Promise<{ world: Ensemble; zk: Sessio
 test('each refusal of a store names its cause', async (t) => {
   const { zk } = await alone(t)
   const code = 'BAD_ARGUMENTS'
-  for (const name of ['ttl', 'maxKeys', 'evict', 'timeout', 'validate', 'preserve', 'consistency'])
+  for (const name of ['ttl', 'maxKeys', 'evict', 'timeout', 'validate', 'consistency'])
     t.throws(() => new Store(zk, '/s', { [name]: 0 }), {
       code,
       message: new RegExp(`^option '${name}' must .*, not 0$`),
