@@ -22,6 +22,7 @@ export type {
   WorkOptions,
 } from './open/shared-queue.js'
 export type { SettingsOptions, SharedSettings } from './open/shared-settings.js'
+export { DELETE } from './app/api/update-result.js'
 export type { SharedStore, SharedStoreOptions, StoreChangeOptions } from './open/shared-store.js'
 export type { RunningSubscription, SharedTopic } from './open/shared-topic.js'
 export type { StandardSchema, ValidateOptions, Validator } from './open/validation.js'

@@ -8,6 +8,7 @@ import { codeOf, isPromise } from '../core/base/kind.js'
 import { parentOf } from '../core/protocol/path.js'
 import { badArguments, checkFunction, describe } from '../app/api/arguments.js'
 import { INTERRUPTED, ignoring } from '../app/api/ignored-errors.js'
+import { checkUpdateResult } from '../app/api/update-result.js'
 import { decodeValue, encodeValue } from '../app/api/value-text.js'
 import type { Coordinator } from '../app/session/coordinator.js'
 import type { ErrorContext } from '../app/session/service.js'
@@ -257,6 +258,7 @@ export class SharedSettings<T = unknown, Input = T> {
         )
         const toChecked = (next: Input): Checked<T> => {
           awaited = undefined
+          checkUpdateResult(this.path, next)
           const checked = new Checked(complete(next), check, this.#parts.bytesMax)
           checkSecondPass(check, checked.copy())
           return checked

@@ -86,6 +86,7 @@ export type { TimeoutOptions } from './common/timeouts.js'
 export { RateLimiter } from './limits/rate-limiter.js'
 export type { RateLimiterOptions } from './limits/rate-limiter.js'
 export type { Consumption } from './store/key-points.js'
+export { DELETE } from '../app/api/update-result.js'
 export { Store } from './store/store.js'
 export type {
   StoreChange,

@@ -1,6 +1,7 @@
 // An update may change its argument, and its function runs once for each attempt.
 import { runInThisContext } from 'node:vm'
 import test from 'ava'
+import { DELETE } from '../../../lib/index.js'
 import type { Shared } from '../../../lib/index.js'
 import { Config, Store } from '../../../lib/recipes/index.js'
 import { withVoters } from './support.js'
@@ -147,4 +148,27 @@ inBoth(test, 'a TypeError does not repeat an update', async (t, { one }) => {
     await t.throwsAsync(callStrict(object, 'update', ...args, failing), { name: 'TypeError' })
     t.is(runs, 1)
   }
+})
+
+inBoth(test, 'an update without a result is refused, and changes nothing', async (t, { one }) => {
+  const refusal = { code: 'BAD_ARGUMENTS', message: /its function has returned undefined/ }
+  for (const { object, args, read } of await updaters(one)) {
+    for (const forget of [(value: User) => void change(value), async () => undefined])
+      await t.throwsAsync(callStrict(object, 'update', ...args, forget), refusal)
+    t.deepEqual(await read(), user())
+  }
+})
+
+inBoth(test, 'DELETE deletes a key, and is refused where there are no keys', async (t, { one }) => {
+  for (const { object, args, read } of await updaters(one)) {
+    const deleting = callStrict(object, 'update', ...args, () => DELETE)
+    await (args.length > 0 ? deleting : t.throwsAsync(deleting, { code: 'BAD_ARGUMENTS' }))
+    t.deepEqual<unknown, unknown>(await read(), args.length > 0 ? undefined : user())
+  }
+  const store = one.store<number>('n', { validate: (value) => typeof value === 'number' })
+  await store.set('k', 2)
+  const take = (): Promise<number | undefined> =>
+    store.update('k', async (left = 0) => (left > 1 ? left - 1 : DELETE))
+  t.deepEqual([await take(), await take(), await take()], [1, undefined, undefined])
+  t.is<undefined, undefined>(await store.update('k', () => DELETE), undefined)
 })

@@ -1,7 +1,7 @@
 // `Store`: one map for all processes, with exact writes and expiry. Nothing stays of a key that is
 // no longer used.
 import test from 'ava'
-import { Store } from '../../../../lib/recipes/index.js'
+import { DELETE, Store } from '../../../../lib/recipes/index.js'
 import type { StoreChange } from '../../../../lib/recipes/index.js'
 import { codeOf, namesIn, reasonOf, scene, stepClock, watchesOf } from '../support.js'
 
@@ -53,7 +53,7 @@ test('additions and updates of all processes are exact, and calls of one tick sh
   const updates = [...stores, ...stores].map((store) => store.update('n', (n = 0) => n + 1))
   t.is(Math.max(...(await Promise.all(updates))), 306)
   const store = new Store(sessions[0], '/s')
-  t.is(await store.update('n', () => undefined), undefined)
+  t.is(await store.update('n', () => DELETE), undefined)
   t.false(store.has('n'))
   await Promise.all([store.set('text', 'a'), store.set('big', Number.MAX_SAFE_INTEGER)])
   t.is(await codeOf(store.add('text')), 'BAD_DATA')
