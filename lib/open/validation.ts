@@ -77,20 +77,20 @@ interface ZodSchema<T> {
 
 /**
  * The type of the option `validate`: a {@link StandardSchema} or a function, which must both be
- * synchronous. A function refuses a value by throwing or by returning `false`, and accepts it by
- * returning `true` or `undefined`. Any other result is the value to use.
+ * synchronous. A function is a predicate: it accepts a value by returning `true`, and refuses it by
+ * returning `false` or by throwing. Any other result refuses the value too. Only a schema can
+ * convert a value or add defaults.
  */
 export type Validator<T> =
   | StandardSchema<T>
   | ((value: unknown) => value is T)
-  | ((value: unknown) => T | boolean | void)
+  | ((value: unknown) => boolean)
 
 /** The option for checking the values of a queue, a store, a topic or settings at run time. */
 export interface ValidateOptions<T, V = Validator<T>> {
   /**
-   * A synchronous schema (such as one of zod or valibot) or function that checks each value that is
-   * written or read. What you pass is stored, and readers get the result of `validate`. So a schema
-   * may have defaults and conversions.
+   * A synchronous schema (such as one of zod or valibot) or predicate that checks each value that is
+   * written or read. Readers get the result of a schema, so it may have defaults and conversions.
    *
    * A write of an invalid value rejects with ZooKeeperError `BAD_DATA`, which has a schema's
    * `issues`, or with the error that the function throws. An invalid stored value is not used, and
@@ -116,9 +116,7 @@ type ResultOf<V> =
     ? T
     : V extends ((value: unknown) => value is infer T)
       ? T
-      : V extends (value: unknown) => infer Result
-        ? Exclude<Result, boolean | void>
-        : unknown
+      : unknown
 
 /** The type that readers get. It is `T` if the validator does not tell it. */
 export type OutputOf<V, T> = Or<ResultOf<V>, T>
@@ -148,10 +146,14 @@ export function validated<T>(validator: Validator<T> | undefined, value: unknown
     if (outcome.issues === undefined) return outcome.value as T
     throw refusedBySchema(outcome.issues)
   }
-  const result = synchronous(validator(value))
+  const result: unknown = synchronous(validator(value))
+  if (result === true) return value as T
   if (result === false)
     throw refusalError({ code: 'BAD_DATA', message: "'validate' has returned false" })
-  return (result === true || result === undefined ? value : result) as T
+  // Any other result may be an error message, a report or a converted value. It may hold secrets.
+  const kind = result ? `a value of the type ${typeof result}` : describe(result)
+  const message = `'validate' has returned ${kind}, but a function must return true for a valid value. To convert values, pass a schema`
+  throw refusalError({ code: 'BAD_DATA', message })
 }
 
 /**

@@ -168,7 +168,9 @@ export const VIRTUAL_ROWS: readonly Row<VirtualScene>[] = [
     of: 'SharedQueue.work:retried ValidateOptions.validate:job OpenOptions.onError:job',
     async give({ zk }, _, job, validate, onError) {
       const own = await vivarium.open({ session: zk, onError })
-      own.queue('one', { validate }).work(() => job() ?? fail(), { concurrency: 2, timeout: 1000 })
+      own
+        .queue('one', { validate: () => validate() ?? true })
+        .work(() => job() ?? fail(), { concurrency: 2, timeout: 1000 })
     },
     provoke: ({ other }) => times(8, (n) => other.queue('one').put(n, { delay: 100 * n })),
     calls: 10,
@@ -231,7 +233,9 @@ export const VIRTUAL_ROWS: readonly Row<VirtualScene>[] = [
     async give({ shared }, name, job, validate) {
       shared.queue(name).work(job)
       await tenant.run('stranger', () => shared.queue(name).schedule('i', { every: 1000 }, 1))
-      const checked = tenant.run('maker', () => shared.queue(`checked-${name}`, { validate }))
+      const checked = tenant.run('maker', () =>
+        shared.queue(`checked-${name}`, { validate: () => validate() ?? true }),
+      )
       await checked.schedule('i', '0 3 * * *', 1)
       await checked.schedules()
     },
@@ -344,7 +348,7 @@ export const VIRTUAL_ROWS: readonly Row<VirtualScene>[] = [
         () =>
           [
             new Store(zk, `/${name}`, { validate: strict(validate) }).on('invalid', invalid),
-            shared.queue(name, { validate: named }),
+            shared.queue(name, { validate: () => named() ?? true }),
             shared.topic(name, {
               validate: { '~standard': { validate: (value: unknown) => schema() ?? { value } } },
             }),

@@ -4,7 +4,7 @@ import test from 'ava'
 import { DELETE } from '../../../lib/index.js'
 import type { Shared } from '../../../lib/index.js'
 import { Config, Store } from '../../../lib/recipes/index.js'
-import { withVoters } from './support.js'
+import { schema, withVoters } from './support.js'
 
 const inBoth = withVoters(1)
 
@@ -32,7 +32,7 @@ const callSloppy = runInThisContext('(object, method, ...args) => object[method]
 ) => Promise<unknown>
 
 inBoth(test, 'update stores the changes to its argument', async (t, { one }) => {
-  const stores = [one.store<User>('plain'), one.store('checked', { validate: same })]
+  const stores = [one.store<User>('plain'), one.store('checked', { validate: schema(same) })]
   for (const store of [...stores, new Store<User>(one.zk, '/store')]) {
     await store.set('ann', user())
     const before = await store.get('ann')
@@ -63,7 +63,7 @@ inBoth(test, 'a getter from `validate` follows a change in an update', async (t,
 
 inBoth(test, 'a repeated or failed update leaves no change behind', async (t, { one, two }) => {
   const validate = (value: unknown): User => structuredClone(value) as User
-  const store = one.store('s', { validate })
+  const store = one.store('s', { validate: schema(validate) })
   await store.set('ann', user())
   await t.throwsAsync(
     store.update('ann', (value) => Promise.reject(new Error(`${change(value).credits}`))),
@@ -93,7 +93,9 @@ inBoth(
   async (t, { one, two }) => {
     const validate = (value: unknown): { n: number } => ({ n: (value as { n: number }).n })
     await two.store('s').set('k', { n: 1, newer: true })
-    await one.store('s', { validate }).update('k', (value) => Object.assign(value!, { n: 2 }))
+    await one
+      .store('s', { validate: schema(validate) })
+      .update('k', (value) => Object.assign(value!, { n: 2 }))
     t.deepEqual(await two.store('s').get('k'), { n: 2, newer: true })
   },
 )

@@ -177,7 +177,7 @@ inBoth(
   'a listener that comes after the return gets value and result',
   async (t, { world, one }) => {
     let isValid = true
-    const queue = one.queue('q', { validate: (value) => (isValid ? value : fail()) })
+    const queue = one.queue('q', { validate: () => isValid || fail() })
     await queue.add('a')
     const events: unknown[] = []
     const worker = queue.work(() => {

@@ -30,7 +30,7 @@ inBoth(
 
 inBoth(test, 'a listener of one key decodes no other key', async (t, { one, two, world }) => {
   const decoded: unknown[] = []
-  const store = one.store('s', { validate: (value) => void decoded.push(value) })
+  const store = one.store('s', { validate: (value) => decoded.push(value) > 0 })
   store.onChange(() => undefined, { key: 'mine' })
   await store.keys()
   for (const key of ['other', 'mine']) await two.store('s').set(key, key)

@@ -35,7 +35,7 @@ test('each call refuses a far too large value without encoding it', async (t) =>
 
 test('the error of validate comes before that of the size', async (t) => {
   const { one } = await services(t, 'replicas')
-  const validate = (value: unknown): unknown => value !== TEXT && {}
+  const validate = (value: unknown): boolean => value !== TEXT
   const queue = one.queue<unknown>('q', { validate })
   const store = one.store<unknown>('s', { validate })
   const settings = await one.settings<unknown>('s', { initial: {}, validate })

@@ -86,7 +86,7 @@ test('the classes meet a name at the path that the manual gives', async (t) => {
 test('the same name gives the same object, until its options differ', async (t) => {
   const { one } = await services(t, 'replicas')
   const rate = () => ({ limit: 5, interval: 1000 })
-  const settings = () => one.settings('s', { initial: { a: 1 }, validate: (value) => value })
+  const settings = () => one.settings('s', { initial: { a: 1 }, validate: () => true })
   t.is(one.queue('a'), one.queue('a'))
   t.not(one.queue('a'), one.queue('b'))
   t.is(await settings(), await settings())
@@ -186,8 +186,9 @@ test.serial('names that are no longer used keep no watch and no znode', async (t
 test('a schema or a function refuses a value before it is written', async (t) => {
   const { one } = await services(t, 'replicas')
   const isMail = (value: unknown): value is Mail => typeof (value as Mail).to === 'string'
-  const assertMail = (value: unknown): void => {
-    if (!isMail(value)) throw Object.assign(new Error('no mail'), { code: 'BAD_DATA' })
+  const assertMail = (value: unknown): boolean => {
+    if (isMail(value)) return true
+    throw Object.assign(new Error('no mail'), { code: 'BAD_DATA' })
   }
   const bad = { to: 1 } as never
   for (const [index, validate] of [mailSchema, isMail, assertMail].entries()) {
@@ -208,7 +209,9 @@ test('a schema or a function refuses a value before it is written', async (t) =>
   })
   const refusal = await t.throwsAsync(one.queue('0').put(bad))
   t.like(refusal, { issues: [{ message: 'expected a string' }] })
-  const late = one.queue('late', { validate: () => Promise.reject(new Error('late')) })
+  const late = one.queue('late', {
+    validate: (): boolean => Object(Promise.reject(new Error('late'))),
+  })
   await t.throwsAsync(late.put(bad), { message: /must be synchronous/ })
   t.throws(() => one.queue('q', { validate: {} as never }), { code: 'BAD_ARGUMENTS' })
   t.is(await codeOf(one.queue('q').put(undefined)), 'BAD_ARGUMENTS')

@@ -10,8 +10,13 @@ import { checkSecondPass, validated } from '../../../lib/open/validation.js'
 import { ensemble } from '../../../lib/testing/index.js'
 import type { Ensemble } from '../../../lib/testing/index.js'
 import { warningsOf } from '../recipes/fake-session.js'
+import { schema } from './support.js'
 
 const nothing = (): void => undefined
+
+function refuse(): never {
+  throw Object.assign(new Error('invalid'), { code: 'BAD_DATA' })
+}
 
 async function alone(
   t: ExecutionContext,
@@ -35,9 +40,9 @@ test('a name keeps its object while its options differ at most in validate', (t)
     (_, options: Options | undefined, check) => ({ object: { options, check } }),
   )
   const initial = [1]
-  const first = objects.get('a', { initial, validate: () => 'old' })
+  const first = objects.get('a', { initial, validate: schema(() => 'old') })
   initial.push(2)
-  for (const options of [undefined, {}, { initial: [1], validate: () => 'new' }])
+  for (const options of [undefined, {}, { initial: [1], validate: schema(() => 'new') }])
     t.is(objects.get('a', options), first)
   t.deepEqual([first.options?.initial, first.check(0)], [[1], 'new'])
   const others = [[1], { a: 1 }, { a: 2 }, 1, '1'].map((value) =>
@@ -93,10 +98,6 @@ test('the error of a validator says why, with the first five issues of a schema'
   })
   t.is(validated(parsing({ data: 2 }), 1), 2)
   t.throws(() => validated(parsing({ error: { issues } }), 1), { message: error.message })
-  t.is(
-    validated(() => null, 1),
-    null,
-  )
   t.throws(() => checkSecondPass((n) => Number(n) + 1, 1), {
     code: 'BAD_ARGUMENTS',
     message: /^update needs .* Use set$/,
@@ -164,7 +165,9 @@ test('each method of an object of open passes on its signal', async (t) => {
 test('the listings and filters of a queue get validated values', async (t) => {
   const { world, shared, errors } = await alone(t)
   for (const n of [0, 1, 2, 3]) await shared.queue('q').put(n, { id: String(n) })
-  const queue = shared.queue<number>('q', { validate: (n) => n !== 0 && 10 * Number(n) })
+  const queue = shared.queue<number>('q', {
+    validate: schema((n) => (n === 0 ? refuse() : 10 * Number(n))),
+  })
   const waiting = async (): Promise<unknown[]> => {
     const values = []
     for await (const { value } of queue.list('waiting')) values.push(value)

@@ -2,7 +2,7 @@
 import { runInThisContext } from 'node:vm'
 import test from 'ava'
 import { Config, ConfigSet, Store } from '../../../lib/recipes/index.js'
-import { inBoth, services } from './support.js'
+import { inBoth, schema, services } from './support.js'
 
 interface Cart {
   items: string[]
@@ -13,9 +13,12 @@ const cart = (): Cart => ({ items: ['tea'] })
 inBoth(test, 'a change to a read value reaches nobody else', async (t, { one }) => {
   const defaults = cart()
   for (const validate of [undefined, (): Cart => ({ ...defaults })]) {
-    const store = one.store<Cart>('s', { validate })
+    const store = one.store<Cart>('s', { validate: validate && schema(validate) })
     const recipe = new Store<Cart>(one.zk, store.path, { validate })
-    const settings = await one.settings<Cart>('s', { initial: cart(), validate })
+    const settings = await one.settings<Cart>('s', {
+      initial: cart(),
+      validate: validate && schema(validate),
+    })
     await store.set('k', cart())
     const options = { initial: cart(), validate: validate ?? ((value: unknown) => value as Cart) }
     const config = new Config(one.zk, `/config-${typeof validate}`, options)
@@ -81,7 +84,7 @@ inBoth(
   'a changed copy keeps hidden fields, and an invalid value is absent',
   async (t, { one, two, errors }) => {
     const validate = (value: unknown): Cart => ({ items: (value as Cart).items })
-    const store = one.store('s', { validate })
+    const store = one.store('s', { validate: schema(validate) })
     await two.store('s').set('k', { ...cart(), newer: true })
     await store.update('k', (value) => (value!.items.push('milk'), value))
     t.deepEqual(await two.store('s').get('k'), { items: ['tea', 'milk'], newer: true })
@@ -93,7 +96,7 @@ inBoth(
 test('settings have their own class instances, and keep a value that was valid', async (t) => {
   const { one } = await services(t, 'replicas')
   let isValid = true
-  const validate = (value: unknown): URL | false => isValid && new URL(value as string)
+  const validate = schema((value) => new URL(isValid ? String(value) : 'invalid'))
   const settings = await one.settings<unknown>('s', { initial: 'file:///', validate })
   t.not(settings.value, settings.value)
   isValid = false

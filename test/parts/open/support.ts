@@ -1,7 +1,13 @@
 /** The results of `open` for sessions in virtual time. */
 import type { ExecutionContext } from 'ava'
 import { open } from '../../../lib/index.js'
-import type { Coordinator, OpenOptions, Session, Shared } from '../../../lib/index.js'
+import type {
+  Coordinator,
+  OpenOptions,
+  Session,
+  Shared,
+  StandardSchema,
+} from '../../../lib/index.js'
 import type { Ensemble } from '../../../lib/testing/index.js'
 import { ClientMachine } from '../../simulation/clients/client-machine.js'
 import { connectFrom, simulated } from '../client/simulated.js'
@@ -15,6 +21,13 @@ export interface Services {
   /** What both have given to `onError`: kind, name, and the code or message. */
   readonly errors: string[]
   readonly expire: (shared: Shared) => Promise<void>
+}
+
+/** A schema whose result is that of `convert`. */
+export function schema<Output, Input = unknown>(
+  convert: (input: Input) => Output,
+): StandardSchema<Output, Input> {
+  return { '~standard': { validate: (value) => ({ value: convert(value as Input) }) } }
 }
 
 type Run = (t: ExecutionContext, services: Services) => Promise<void>

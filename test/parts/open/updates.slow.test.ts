@@ -3,7 +3,7 @@
 import test from 'ava'
 import { Config, ConfigSet } from '../../../lib/recipes/index.js'
 import { codeOf } from '../recipes/support.js'
-import { inBoth, services } from './support.js'
+import { inBoth, schema, services } from './support.js'
 
 interface Cart {
   readonly n: number
@@ -78,10 +78,10 @@ inBoth(test, 'the first set of settings comes before the next request', async (t
 })
 
 inBoth(test, 'update keeps hidden data or rejects', async (t, { one, two }) => {
-  const options = { validate: older }
+  const options = { validate: schema(older) }
   const store = one.store('s', options)
   const settings = await one.settings('s', { ...options, initial: EMPTY })
-  const config = new Config(one.zk, settings.path, options)
+  const config = new Config(one.zk, settings.path, { validate: older })
   const whole = new Config(two.zk, settings.path, { validate: (value) => value })
   const rows: [stored: object, change: (cart: Cart) => Cart, result?: object][] = [
     [NEWER, ({ items }) => ({ n: 2, items }), { ...NEWER, n: 2 }],
@@ -115,7 +115,7 @@ test('a preserved field does not undo the update, and a replaced value stays', a
     const { old, name } = value as Record<string, string>
     return { name: old ?? name, theme: 'light' }
   }
-  const store = one.store('s', { validate })
+  const store = one.store('s', { validate: schema(validate) })
   const rename = (): Promise<object> => store.update('k', (user) => ({ ...user, name: 'bo' }))
   await store.set('k', { old: 'ann' })
   t.is(await codeOf(rename()), 'BAD_DATA')
@@ -165,7 +165,7 @@ test('hidden data is neither lost nor misplaced by a move', async (t) => {
     JSON.parse(JSON.stringify(value).replace('neon', 'light'), (name, field: unknown) =>
       name === 'note' ? undefined : field,
     ) as object
-  const store = one.store('s', { validate })
+  const store = one.store('s', { validate: schema(validate) })
   type Value = Record<'x' | 'y', object> & { list: object[] }
   const rows: [stored: object, change: (value: Value) => object, result?: object][] = [
     [{ list: [A], x: [] }, ({ list }) => ({ list: [], x: list })],

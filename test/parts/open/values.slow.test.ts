@@ -1,13 +1,9 @@
 // What `open` stores, and what its readers get.
 import test from 'ava'
 import { acl } from '../../../lib/index.js'
-import type { StandardSchema } from '../../../lib/index.js'
+import { Config, Store } from '../../../lib/recipes/index.js'
 import { codeOf } from '../recipes/support.js'
-import { inBoth, services } from './support.js'
-
-function schema<Input, Output>(convert: (input: Input) => Output): StandardSchema<Output, Input> {
-  return { '~standard': { validate: (value) => ({ value: convert(value as Input) }) } }
-}
+import { inBoth, schema, services } from './support.js'
 
 const withTags = schema((input: { tags?: string[] }) => ({ tags: [...(input.tags ?? [])] }))
 
@@ -45,7 +41,7 @@ test('update works with defaults, and no reader can change what the others get',
 test('validate may fill in the value that it gets', async (t) => {
   const { one } = await services(t, 'replicas')
   const store = one.store('s', {
-    validate: (value) => void Object.assign(value as object, { n: 1 }),
+    validate: (value) => Object.assign(value as object, { n: 1 }).n === 1,
   })
   await store.set('k', {})
   t.deepEqual(await store.get('k'), { n: 1 })
@@ -57,6 +53,26 @@ test('the boolean result of a function is a verdict, also on a boolean', async (
   t.false((await one.settings('closed', { initial: false, validate })).value)
   const mails = one.queue('mails', { validate: (mail) => typeof mail === 'string' })
   t.is(await codeOf(mails.put(true as never)), 'BAD_DATA')
+})
+
+test('a function accepts a value only with true, and never replaces it', async (t) => {
+  const { one } = await services(t, 'replicas')
+  for (const result of [undefined, null, 0, '', 'secret', 1, { success: false }]) {
+    const options = { validate: () => result as boolean }
+    const message = /^'validate' has returned (?!.*secret).*must return true/
+    for (const write of [
+      () => one.store('s', options).set('k', 1),
+      () => one.queue('q', options).put(1),
+      () => one.topic('t', options).publish(1),
+      () => one.settings('s', { ...options, initial: 1 }),
+    ])
+      await t.throwsAsync(async () => write(), { code: 'BAD_DATA', message })
+  }
+  for (const result of [true, false, undefined]) {
+    const options = { validate: (): unknown => result }
+    t.is(await codeOf(new Store(one.zk, '/store', options).set('k', 1)), 'BAD_DATA')
+    t.is(await codeOf(new Config(one.zk, '/config', options).set(1)), 'BAD_DATA')
+  }
 })
 
 inBoth(test, 'settings without a stored value are the initial ones', async (t, scene) => {
