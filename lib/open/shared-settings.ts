@@ -22,11 +22,12 @@ import type { InternalConfigOptions } from '../recipes/state/config.js'
 import { copierOf } from '../recipes/state/own-copies.js'
 import type { Copier } from '../recipes/state/own-copies.js'
 import { preserving } from '../recipes/state/preserve-fields.js'
+import { storedForm } from '../recipes/state/stored-form.js'
 import { listening, untilAborted } from './background.js'
 import type { Running } from './background.js'
 import type { Check, Created } from './named-objects.js'
 import type { OpenService } from './open-service.js'
-import { checkSecondPass } from './validation.js'
+import { asStored, checkSecondPass } from './validation.js'
 import type { ValidateOptions, Validator } from './validation.js'
 
 /** The options of {@link Shared.settings}: the initial value, and validation. */
@@ -40,7 +41,7 @@ export interface SettingsOptions<T, V = Validator<T>> extends ValidateOptions<T,
 
 /** The value type of the underlying `Config`. */
 class Checked<T> {
-  /** What is stored: the input of `validate`. */
+  /** What is stored, and what each reader passes to `validate`. */
   readonly text: string
   /** Returns the result of `validate` for one reader. */
   readonly copy: Copier<T>
@@ -58,8 +59,7 @@ interface Parts<T> {
   readonly config: Config<Checked<T>, Coordinator>
   readonly initial: Checked<T>
   readonly check: Check<T>
-  /** `Infinity` with `validate`, whose error comes before that of the size. */
-  readonly bytesMax: number | undefined
+  readonly hasValidator: boolean
   /**
    * The values whose znode was deleted. The config keeps showing its last value then, but the
    * settings must show `initial`.
@@ -141,7 +141,7 @@ export class SharedSettings<T = unknown, Input = T> {
       config,
       initial,
       check,
-      bytesMax: validator === undefined ? undefined : Infinity,
+      hasValidator: validator !== undefined,
       deleted,
     })
     return { object, close: () => config.close() }
@@ -203,9 +203,9 @@ export class SharedSettings<T = unknown, Input = T> {
    * ```
    */
   set(value: Input, options?: TimeoutOptions): Promise<void> {
-    const { service, config, check } = this.#parts
+    const { service, config } = this.#parts
     return service.callWithSignal(this.path, options, async (signal) => {
-      const checked = new Checked(value, check, this.#parts.bytesMax)
+      const checked = this.#toWrite(value)
       const [{ session }, parent] = [service, parentOf(this.path)]
       // Without the parent, the write would be repeated behind later requests of the session.
       if (peekStat(session, this.path) === null && !peekStat(session, parent))
@@ -259,7 +259,7 @@ export class SharedSettings<T = unknown, Input = T> {
         const toChecked = (next: Input): Checked<T> => {
           awaited = undefined
           checkUpdateResult(this.path, next)
-          const checked = new Checked(complete(next), check, this.#parts.bytesMax)
+          const checked = this.#toWrite(next, complete)
           checkSecondPass(check, checked.copy())
           return checked
         }
@@ -296,6 +296,15 @@ export class SharedSettings<T = unknown, Input = T> {
       config.on('change', onChange).on('invalid', onInvalid)
       return untilAborted(signal, () => config.off('change', onChange).off('invalid', onInvalid))
     })
+  }
+
+  /** @param complete Adds the stored fields that `validate` hides. */
+  #toWrite(value: Input, complete?: ReturnType<typeof preserving>): Checked<T> {
+    const { check, hasValidator } = this.#parts
+    if (!hasValidator) return new Checked(value, check)
+    // The error of `validate` comes before that of the size.
+    const written = storedForm(check, asStored(value))
+    return new Checked(complete ? complete(value, written) : written, check, Infinity)
   }
 }
 

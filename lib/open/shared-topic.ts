@@ -5,6 +5,7 @@
 import { checkFunction } from '../app/api/arguments.js'
 import { namedPath } from '../recipes/common/named-paths.js'
 import type { TimeoutOptions } from '../recipes/common/timeouts.js'
+import { storedForm } from '../recipes/state/stored-form.js'
 import { Topic } from '../recipes/topic/topic.js'
 import { fromLine, toLine } from '../recipes/topic/topic-messages.js'
 import type { Subscription } from '../recipes/topic/topic-subscription.js'
@@ -75,8 +76,8 @@ export class SharedTopic<T = unknown, Input = T> {
    */
   publish(value: Input, options?: TimeoutOptions): Promise<void> {
     return this.#service.call(this.path, options, (given) => {
-      this.#check?.(fromLine(toLine(value)))
-      return this.#topic.publish(value, given)
+      const check = this.#check
+      return this.#topic.publish(check ? storedForm(check, fromLine(toLine(value))) : value, given)
     })
   }
 

@@ -36,6 +36,13 @@ export function ownCopy<T>(value: T): T {
   return copyParts(value, new Map())
 }
 
+/** True for an object of no class. */
+export function isPlainObject(value: unknown): value is Fields {
+  if (typeof value !== 'object' || value === null) return false
+  const prototype: unknown = Object.getPrototypeOf(value)
+  return prototype === Object.prototype || prototype === null
+}
+
 /** @param copies `undefined` if `isCopyableTree(value)` holds, which saves all checks. */
 function copyParts<T>(value: T, copies: Map<object, object> | undefined): T {
   // A recursion would fail on deeply nested values.

@@ -46,23 +46,24 @@ export function invalidStoredValue(path: string): Error {
  *
  * @param stored `undefined` if nothing is stored.
  * @param shown What `validate` has made of `stored`.
- * @returns A function that converts the update's result into the value to store.
+ * @returns A function that converts the update's result into the value to store. `written` is
+ *   that result without the fields that `validate` strips from it.
  */
 export function preserving(
   context: UpdateContext,
   stored: unknown,
   shown: unknown,
-): (next: unknown) => unknown {
+): (next: unknown, written?: unknown) => unknown {
   const seen = stored === undefined || stored === shown ? undefined : tryCopy(shown)
   const { path, validate } = context
   const isHidden = seen !== undefined && !isSame(stored, seen)
   const parts = isHidden ? partsOf(shown, seen, stored) : []
   const cannotMerge = seen === undefined && lacksParts(stored, shown)
-  return (next) => {
+  return (next, written = next) => {
     if (cannotMerge)
       throw refusal(path, "'validate' leaves out stored data, and its result cannot be stored")
-    const plain = isHidden ? tryCopy(next) : undefined
-    if (plain === undefined) return next
+    const plain = isHidden ? tryCopy(written) : undefined
+    if (plain === undefined) return written
     const whole = merge(stored, seen, plain)
     // A preserved field must not change the value that readers get, which could happen if
     // `validate` renames that field.

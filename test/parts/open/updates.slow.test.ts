@@ -117,9 +117,9 @@ test('a preserved field does not undo the update, and a replaced value stays', a
   }
   const store = one.store('s', { validate: schema(validate) })
   const rename = (): Promise<object> => store.update('k', (user) => ({ ...user, name: 'bo' }))
-  await store.set('k', { old: 'ann' })
+  await two.store('s').set('k', { old: 'ann' })
   t.is(await codeOf(rename()), 'BAD_DATA')
-  await store.set('k', { name: 'ann', theme: 'neon' })
+  await two.store('s').set('k', { name: 'ann', theme: 'neon' })
   await rename()
   t.deepEqual(await two.store('s').get('k'), { name: 'bo', theme: 'neon' })
 })

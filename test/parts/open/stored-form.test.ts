@@ -1,0 +1,65 @@
+// A write stores the defaults of its schema, and not the fields that the schema strips.
+import test from 'ava'
+import { Store } from '../../../lib/recipes/index.js'
+import { storedForm } from '../../../lib/recipes/state/stored-form.js'
+import { inBoth, schema } from './support.js'
+
+type Fields = Record<string, unknown>
+
+let ids = 0
+
+inBoth(test, 'each write strips fields and keeps defaults', async (t, { one, two, world }) => {
+  const parse = (value: unknown): Fields => {
+    const { mail, id = ++ids } = value as Fields
+    return { mail, id }
+  }
+  const [options, body] = [{ validate: schema(parse) }, { mail: 'ann', password: 'secret' }]
+  const stored: unknown[] = []
+  two.queue('q').work((value) => stored.push(value))
+  const subscription = two.topic('t').subscribe((value) => stored.push(value))
+  await subscription.ready()
+  await one.queue('q', options).put(body)
+  await one.topic('t', options).publish(body)
+  await one.store('s', options).set('set', body)
+  await one.store('s').update('update', () => body)
+  await new Store(one.zk, '/stores/s', { validate: parse }).set('recipe', body)
+  const settings = await one.settings('s', { ...options, initial: {} })
+  for (const write of [() => settings.set(body), () => settings.update(() => body)]) {
+    await write()
+    stored.push(JSON.parse(String((await one.zk.getData(settings.path)).data)))
+  }
+  stored.push(...(await two.store('s').entries()).map(([, value]) => value))
+  await world.until(() => stored.length === 7)
+  for (const value of stored) t.regex(JSON.stringify(value), /^{"mail":"ann","id":\d+}$/)
+})
+
+test('the stored form gives readers the result of one conversion', (t) => {
+  class Hidden {
+    readonly #value: unknown
+    constructor(value: unknown) {
+      this.#value = value
+    }
+    get value(): unknown {
+      return this.#value
+    }
+  }
+  const rows: [parse: (value: Fields) => unknown, input: Fields, stored: Fields][] = [
+    [({ n, unit = 'c' }) => ({ n: Number(n) * 100, unit }), { n: 2, x: 1 }, { n: 2, unit: 'c' }],
+    [({ a, b }) => ({ sum: Number(a) + Number(b) }), { a: 1, b: 2, x: 1 }, { a: 1, b: 2 }],
+    [({ a }) => ({ b: a }), { a: { c: [{ d: 1 }] }, x: 1 }, { a: { c: [{ d: 1 }] } }],
+    [({ at }) => ({ at: new Date(Number(at)) }), { at: 5, x: 1 }, { at: 5 }],
+    [({ to }) => ({ to: new URL(String(to)) }), { to: 'file:///', x: 1 }, { to: 'file:///' }],
+    [({ a, b }) => ({ a: new Hidden([a, b]) }), { a: 1, b: 2 }, { a: 1, b: 2 }],
+  ]
+  for (const [parse, input, stored] of rows)
+    t.deepEqual(
+      storedForm((value) => parse(value as Fields), input),
+      stored,
+      String(parse),
+    )
+})
+
+test('a random default that cannot be stored refuses the write', (t) => {
+  const parse = (value: unknown): Fields => ({ key: (value as Fields)['id'] ?? ++ids })
+  t.throws(() => storedForm(parse, {}), { code: 'BAD_ARGUMENTS', message: /random default/ })
+})
