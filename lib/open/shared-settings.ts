@@ -3,6 +3,7 @@
  * program gets it. Reading never writes the initial value, so a name that was never set has no
  * znode.
  */
+import { isDeepStrictEqual } from 'node:util'
 import { withoutContext } from '../app/api/caller-context.js'
 import { codeOf, isPromise } from '../core/base/kind.js'
 import { parentOf } from '../core/protocol/path.js'
@@ -25,6 +26,7 @@ import { preserving } from '../recipes/state/preserve-fields.js'
 import { storedForm } from '../recipes/state/stored-form.js'
 import { listening, untilAborted } from './background.js'
 import type { Running } from './background.js'
+import { withInitialFields } from './initial-fields.js'
 import type { Check, Created } from './named-objects.js'
 import type { OpenService } from './open-service.js'
 import { asStored, checkSecondPass } from './validation.js'
@@ -35,6 +37,10 @@ export interface SettingsOptions<T, V = Validator<T>> extends ValidateOptions<T,
   /**
    * The JSON value to use while none is stored, and after the znode was deleted. It must pass
    * `validate`, and is not stored itself.
+   *
+   * It also fills the fields that a stored value lacks, in plain objects at any depth. So a write
+   * cannot remove one of its fields, and rejects with `BAD_ARGUMENTS` if it lacks one. Store `null`
+   * instead, or use a Map for entries that come and go.
    */
   readonly initial: T
 }
@@ -50,6 +56,27 @@ class Checked<T> {
     const text = encodeValue(input, bytesMax)
     this.text = text
     this.copy = copierOf(() => check(decodeValue(text)))
+  }
+}
+
+/**
+ * Adds the missing fields of `initial` to a stored value.
+ *
+ * @returns `undefined` if none is missing, or if `validate` refuses the result, as it may for
+ *   another variant of a union.
+ */
+function filled<T>(
+  stored: unknown,
+  initial: Checked<T>,
+  check: Check<T>,
+): { readonly checked: Checked<T>; readonly field: string } | undefined {
+  let field: string | undefined
+  const whole = withInitialFields(stored, decodeValue(initial.text), (path) => (field ??= path))
+  try {
+    return field === undefined ? undefined : { checked: new Checked(whole, check, Infinity), field }
+    // oxlint-disable-next-line errors/named-catch -- a program's `validate` can throw anything
+  } catch {
+    return undefined
   }
 }
 
@@ -122,7 +149,9 @@ export class SharedSettings<T = unknown, Input = T> {
     const validate = (value: unknown): Checked<T> => {
       if (value instanceof Checked) return value as Checked<T>
       const isEmpty = value === null && session.local.existsSync(path)?.dataLength === 0
-      return isEmpty ? initial : new Checked(value, check)
+      return isEmpty
+        ? initial
+        : (filled(value, initial, check)?.checked ?? new Checked(value, check))
     }
     const options: InternalConfigOptions<Checked<T>> = {
       initial,
@@ -300,11 +329,16 @@ export class SharedSettings<T = unknown, Input = T> {
 
   /** @param complete Adds the stored fields that `validate` hides. */
   #toWrite(value: Input, complete?: ReturnType<typeof preserving>): Checked<T> {
-    const { check, hasValidator } = this.#parts
-    if (!hasValidator) return new Checked(value, check)
+    const { check, hasValidator, initial } = this.#parts
+    const written = hasValidator ? storedForm(check, asStored(value)) : value
+    const whole = hasValidator && complete ? complete(value, written) : written
     // The error of `validate` comes before that of the size.
-    const written = storedForm(check, asStored(value))
-    return new Checked(complete ? complete(value, written) : written, check, Infinity)
+    const checked = new Checked(whole, check, hasValidator ? Infinity : undefined)
+    const read = filled(whole, initial, check)
+    if (read === undefined || isDeepStrictEqual(read.checked.copy(), checked.copy())) return checked
+    throw badArguments(
+      `the value for ${this.path} lacks the field ${describe(read.field)}, which readers would get from 'initial'. Give it a value, or null`,
+    )
   }
 }
 

@@ -1,4 +1,5 @@
-// A write stores the defaults of its schema, and not the fields that the schema strips.
+// A write stores the defaults of its schema, and not the fields that the schema strips. Readers of
+// settings get missing fields from `initial`.
 import test from 'ava'
 import { Store } from '../../../lib/recipes/index.js'
 import { storedForm } from '../../../lib/recipes/state/stored-form.js'
@@ -62,4 +63,22 @@ test('the stored form gives readers the result of one conversion', (t) => {
 test('a random default that cannot be stored refuses the write', (t) => {
   const parse = (value: unknown): Fields => ({ key: (value as Fields)['id'] ?? ++ids })
   t.throws(() => storedForm(parse, {}), { code: 'BAD_ARGUMENTS', message: /random default/ })
+})
+
+inBoth(test, 'initial fills the fields that stored settings lack', async (t, { one, two }) => {
+  const older = await two.settings<Fields>('s', { initial: {} })
+  await older.set({ banner: null, limits: { order: 1 }, list: [] })
+  const initial = { banner: '', limits: { order: 0, refund: 100 }, list: [1], isOpen: true }
+  const expected = { banner: null, limits: { order: 1, refund: 100 }, list: [], isOpen: true }
+  for (const validate of [undefined, (value: unknown) => 'isOpen' in (value as Fields)]) {
+    const settings = await one.settings<Fields>('s', { initial, validate })
+    t.deepEqual(settings.value, expected)
+    const refusal = { code: 'BAD_ARGUMENTS', message: /lacks the field "limits.order"/ }
+    await t.throwsAsync(settings.set({ ...initial, limits: {} }), refusal)
+    await t.throwsAsync(
+      settings.update((value) => ({ ...value, limits: {} })),
+      refusal,
+    )
+  }
+  t.deepEqual(await (await one.settings('s')).update((value) => value), expected)
 })
