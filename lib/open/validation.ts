@@ -95,8 +95,7 @@ export interface ValidateOptions<T, V = Validator<T>> {
    *
    * A write of an invalid value rejects with ZooKeeperError `BAD_DATA`, which has a schema's
    * `issues`, or with the error that the function throws. An invalid stored value is not used, and
-   * its error goes to the option `onError` of `open`. A store's `add` does not check the sum, which
-   * is checked only when it is read.
+   * its error goes to the option `onError` of `open`. A store with `validate` refuses `add`.
    *
    * If a refinement of zod throws, the error is the `cause` of a `BAD_DATA`. Another schema that
    * throws rejects with its own error.

@@ -82,3 +82,11 @@ inBoth(test, 'initial fills the fields that stored settings lack', async (t, { o
   }
   t.deepEqual(await (await one.settings('s')).update((value) => value), expected)
 })
+
+inBoth(test, 'a store with validate refuses add, and keeps its value', async (t, { one }) => {
+  const store = one.store<number>('s', { validate: (n) => Number(n) >= 0 })
+  await store.set('k', 0)
+  for (const each of [store, new Store(one.zk, store.path, { validate: Number })])
+    await t.throwsAsync(each.add('k', -1), { code: 'BAD_ARGUMENTS', message: /Use update$/ })
+  t.is(await store.get('k'), 0)
+})
