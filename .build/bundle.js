@@ -58,10 +58,12 @@ async function writeCommonjs(to) {
     const path = `require('node:path').join(__dirname, '../module/${place}')`
     return `(typeof __dirname === 'string' ? require('node:url').pathToFileURL(${path}).href : undefined)`
   })
+  const licence = readFileSync(join(root, 'node_modules/devalue/LICENSE'), 'utf8')
   await build({
     ...commonjs,
     stdin: { contents: `module.exports = { ${getters.join(', ')} }`, resolveDir: from },
     outfile: join(to, 'all.js'),
+    footer: { js: `/* This file includes the package devalue.\n\n${licence}*/` },
     plugins: [own],
   })
   writeFileSync(join(to, 'package.json'), '{ "type": "commonjs" }\n')

@@ -6,9 +6,9 @@
  */
 import { createHash } from 'node:crypto'
 import { KEY_UNITS_MAX } from '../core/base/limits.js'
-import { bytesOf } from '../app/api/non-json-values.js'
+import { bytesOf } from '../app/api/bytes.js'
 import { toJson } from '../recipes/common/requests.js'
-import { checkBeforeCopy } from '../recipes/store/store-values.js'
+import { JsonText, checkBeforeCopy } from '../recipes/store/store-values.js'
 import type { Store } from '../recipes/store/store.js'
 
 const HASHED = '#'
@@ -25,15 +25,19 @@ export function storedKeyOf(key: string): string {
   return HASHED + createHash('sha256').update(key, 'utf16le').digest('base64url')
 }
 
-/** @throws TypeError (`BAD_ARGUMENTS`) if the value of a long key is neither JSON nor bytes. */
+/**
+ * Keyv expects of a store what `JSON.stringify` does, so only a value that is bytes keeps its type.
+ *
+ * @throws TypeError (`BAD_ARGUMENTS`) if the value is neither JSON nor bytes.
+ */
 export function storedValueOf(key: string, value: unknown): unknown {
-  if (key.length <= KEY_UNITS_MAX) return value
-  checkBeforeCopy(value)
   const bytes = bytesOf(value)
+  if (key.length <= KEY_UNITS_MAX) return bytes ?? new JsonText(value)
+  checkBeforeCopy(value)
   if (bytes !== undefined) return { key, base64: Buffer.from(bytes).toString('base64') }
   // As a field, `undefined` would be left out without an error.
   toJson(value)
-  return { key, value }
+  return new JsonText({ key, value })
 }
 
 export function originalKeyOf(store: Store, storedKey: string): string {

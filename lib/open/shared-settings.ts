@@ -35,7 +35,7 @@ import type { ValidateOptions, Validator } from './validation.js'
 /** The options of {@link Shared.settings}: the initial value, and validation. */
 export interface SettingsOptions<T, V = Validator<T>> extends ValidateOptions<T, V> {
   /**
-   * The JSON value to use while none is stored, and after the znode was deleted. It must pass
+   * The value to use while none is stored, and after the znode was deleted. It must pass
    * `validate`, and is not stored itself.
    *
    * It also fills the fields that a stored value lacks, in plain objects at any depth. So a write
@@ -95,7 +95,7 @@ interface Parts<T> {
 }
 
 /**
- * One JSON value, such as a configuration or feature flags, that every process keeps in memory and
+ * One value, such as a configuration or feature flags, that every process keeps in memory and
  * that follows the changes of all processes. Get it from {@link Shared.settings}.
  *
  * If another program stores an invalid value, the last valid one stays in use, and the error goes
@@ -214,7 +214,7 @@ export class SharedSettings<T = unknown, Input = T> {
    * write wins, so use {@link SharedSettings.update} to change one field without undoing a
    * concurrent change.
    *
-   * @throws TypeError (`BAD_ARGUMENTS` or `DATA_TOO_LARGE`) if the value is not JSON, or has more
+   * @throws TypeError (`BAD_ARGUMENTS` or `DATA_TOO_LARGE`) if the value is invalid, or has more
    *   than 1 MiB.
    * @throws ZooKeeperError `BAD_DATA`, or the error that `validate` throws, if `validate` refuses
    *   the value.

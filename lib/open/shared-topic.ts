@@ -57,8 +57,8 @@ export class SharedTopic<T = unknown, Input = T> {
    * when the message is durable, and does not wait for the subscribers. If there are none, nobody
    * gets the message.
    *
-   * @param value JSON or bytes, up to 512 KiB. Each subscriber gets its own copy of what
-   *   `JSON.stringify` made of it, or a `Buffer`.
+   * @param value A value of up to 512 KiB, of which each subscriber gets its own copy. It may
+   *   contain JSON's types, dates, bytes, maps, sets and BigInts. Anything else is refused.
    * @throws TypeError (`BAD_ARGUMENTS` or `DATA_TOO_LARGE`) if the value or an option is invalid.
    * @throws ZooKeeperError `BAD_DATA`, or the error that `validate` throws, if `validate` refuses
    *   the value.

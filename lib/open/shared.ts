@@ -114,7 +114,7 @@ export class Shared<S extends Coordinator = Coordinator> {
   }
 
   /**
-   * Returns the job queue with this name. Any process can `put` a JSON value into it, and one of
+   * Returns the job queue with this name. Any process can `put` a value into it, and one of
    * the processes that call `work` runs the job. Jobs survive restarts. A job that throws is
    * retried, and becomes a dead letter after 5 attempts by default.
    *
@@ -146,7 +146,7 @@ export class Shared<S extends Coordinator = Coordinator> {
   }
 
   /**
-   * Returns the key-value store with this name: a map of JSON values or bytes that all processes
+   * Returns the key-value store with this name: a map of values that all processes
    * share, with optional expiry (TTL), atomic counters and compare-and-set. Use it for a cache,
    * logins or idempotency keys. Its data survives restarts.
    *
@@ -236,7 +236,7 @@ export class Shared<S extends Coordinator = Coordinator> {
   }
 
   /**
-   * Resolves with the settings with this name: one JSON value, such as a configuration or feature
+   * Resolves with the settings with this name: one value, such as a configuration or feature
    * flags, that every process keeps in memory and that follows the changes of all processes.
    * Reading its `value` is synchronous, and also works during an outage.
    *

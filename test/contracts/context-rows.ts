@@ -219,10 +219,11 @@ export const VIRTUAL_ROWS: readonly Row<VirtualScene>[] = [
     calls: 4,
   },
   {
-    of: 'SharedQueue.work:toJSON OpenOptions.onError:result BulkOptions.filter:completed',
-    async give({ zk }, name, toJSON, onError, filter) {
+    of: 'SharedQueue.work:getter OpenOptions.onError:result BulkOptions.filter:completed',
+    async give({ zk }, name, getter, onError, filter) {
       const queue = (await vivarium.open({ session: zk, onError })).queue(name)
-      queue.work(() => ({ toJSON: () => toJSON() ?? fail() }), { keepCompleted: { count: 1 } })
+      const field = { enumerable: true, get: () => getter() ?? fail() }
+      queue.work(() => Object.defineProperty({}, 'field', field), { keepCompleted: { count: 1 } })
       await tenant.run('stranger', () => queue.put(1, { id: 'i' }))
       await queue.result('i').catch(asIs)
       await queue.withResults().clear('completed', { filter: () => filter() ?? true })

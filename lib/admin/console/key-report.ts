@@ -8,16 +8,15 @@ import { listKeysZnodes } from '../../recipes/store/key-znodes.js'
 import type { KeySetRef } from '../../recipes/store/key-znodes.js'
 import { Store } from '../../recipes/store/store.js'
 import { storedTextOf } from '../shown-text.js'
+import { valueFieldsOf } from '../shown-value.js'
+import type { ValueFields } from '../shown-value.js'
 import type { Query } from './query.js'
 import { WAIT_MS } from './znode-writes.js'
 
 export const KEY_PARAMETERS: readonly string[] = ['path', 'key']
 
-export interface StoreKeyReport {
+export interface StoreKeyReport extends ValueFields {
   readonly isFound: boolean
-  readonly value?: unknown
-  /** Set instead of `value` if the value is a Buffer. */
-  readonly base64?: string
   readonly expiresAt?: number
 }
 
@@ -32,7 +31,7 @@ export async function storeKeyReport(session: Session, query: Query): Promise<St
     const { value, ttl } = entry
     return {
       isFound: true,
-      ...(Buffer.isBuffer(value) ? { base64: value.toString('base64') } : { value }),
+      ...valueFieldsOf(value),
       ...(ttl < Infinity && { expiresAt: session.clock.wall() + ttl }),
     }
   } finally {

@@ -26,6 +26,7 @@ import {
   decodeMarker,
 } from '../../recipes/queue/znodes/queue-format.js'
 import type { ItemName, Markers } from '../../recipes/queue/znodes/queue-format.js'
+import { showTypedData } from '../shown-value.js'
 import type { Session } from '../../app/session/session.js'
 import { READ_REFUSED, ignore, ignoring } from '../../app/api/ignored-errors.js'
 import type { OwnerReport, Processes } from './processes.js'
@@ -150,6 +151,8 @@ export function payloadOf(session: Session, path: string): Payload {
 }
 
 export function payloadIn(bytes: Uint8Array, lengthMax: number): Payload {
+  const typed = showTypedData(bytes)
+  if (typed !== undefined) return { bytes: bytes.length, data: typed.slice(0, lengthMax) }
   try {
     const decoder = new TextDecoder('utf-8', { fatal: true })
     // With `stream`, a multi-byte character that the truncation has split is not an error.

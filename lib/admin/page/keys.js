@@ -46,9 +46,9 @@ export function askForKey(kind, row, canWrite) {
 }
 
 /** @param {Reads['api/store']} found */
-function entry({ isFound, value, base64, expiresAt }) {
+function entry({ isFound, value, base64, typed, expiresAt }) {
   if (!isFound) return element('p', {}, 'The store has no such key.')
-  const text = base64 ?? JSON.stringify(value, undefined, 2)
+  const text = base64 ?? typed ?? JSON.stringify(value, undefined, 2)
   return [
     element('pre', { tabindex: '0' }, text.slice(0, VALUE_LENGTH_MAX)),
     element(

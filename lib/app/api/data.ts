@@ -6,7 +6,6 @@
 import { TextDecoder } from 'node:util'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { badArguments, describe } from './arguments.js'
-import { decodeValue } from './value-text.js'
 
 /** The data of a znode, and the cache of that data decoded as text and JSON. */
 export interface Content {
@@ -84,20 +83,6 @@ function decodeJson(path: string, data: Uint8Array | undefined): unknown {
   if (text === '') return null
   try {
     return deepFreeze(JSON.parse(text))
-  } catch (cause) {
-    throw new ZooKeeperError('BAD_DATA', `the data of ${path} is not JSON`, { path, cause })
-  }
-}
-
-/**
- * Returns a new copy of the value that a recipe has stored as a znode's text; `null` if it is empty.
- *
- * @throws ZooKeeperError `BAD_DATA` if the text is not that of a value.
- */
-export function decodeZnodeValue(path: string, data: string): unknown {
-  const text = data.replace(/^\ufeff/, '')
-  try {
-    return text === '' ? null : decodeValue(text)
   } catch (cause) {
     throw new ZooKeeperError('BAD_DATA', `the data of ${path} is not JSON`, { path, cause })
   }

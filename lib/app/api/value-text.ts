@@ -12,8 +12,9 @@ import { parse, stringify } from 'devalue'
 import { escaped } from '../../core/base/brief.js'
 import { isError, isPromise } from '../../core/base/kind.js'
 import { DATA_BYTES_MAX, UNCHECKED_BYTES_MAX } from '../../core/base/limits.js'
+import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { badArguments, farTooLarge } from './arguments.js'
-import { bytesOf } from './non-json-values.js'
+import { bytesOf } from './bytes.js'
 
 /** No JSON text begins with this character. */
 const TYPED = '~'
@@ -48,6 +49,20 @@ export function decodeValue(text: string): unknown {
     return new Copier(text.length, false).copy(parse(text.slice(TYPED.length)))
   } catch (cause) {
     throw new SyntaxError(`the text after ${TYPED} is not a typed value`, { cause })
+  }
+}
+
+/**
+ * Like `decodeValue` for a znode's text, which an editor may have written. Empty data is `null`.
+ *
+ * @throws ZooKeeperError `BAD_DATA` if the text is not that of a value.
+ */
+export function decodeZnodeValue(path: string, data: string): unknown {
+  const text = data.replace(/^\ufeff/, '')
+  try {
+    return text === '' ? null : decodeValue(text)
+  } catch (cause) {
+    throw new ZooKeeperError('BAD_DATA', `the data of ${path} is not JSON`, { path, cause })
   }
 }
 

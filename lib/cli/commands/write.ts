@@ -14,6 +14,7 @@ import type { Flags } from '../command.js'
 import { Interruption } from '../interruption.js'
 import { EXIT, Failure, failureOf, usageFailure } from '../failure.js'
 import type { ExitCode } from '../failure.js'
+import { showTypedData } from '../../admin/shown-value.js'
 import { tryParseJson } from '../json-values.js'
 import type { Output } from '../output.js'
 import { walk } from './read.js'
@@ -159,6 +160,7 @@ function warnIfInvalidSettings(
 ): void {
   const path = paths.find((each) => /^\/settings\/[^/]+$/.test(each))
   if (path === undefined || !data?.length || tryParseJson(data) !== undefined) return
+  if (showTypedData(data) !== undefined) return
   output.note(
     `the data of ${path} is stored, but it is not JSON. A process that loads it as settings will fail at its start. vivarium settings NAME set stores only JSON`,
   )

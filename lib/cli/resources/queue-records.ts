@@ -1,4 +1,5 @@
 /** Turns a queue's jobs into full records, and into short rows for tables. */
+import { showTyped, showTypedData } from '../../admin/shown-value.js'
 import type { ListedItem } from '../../recipes/queue/management/item-details.js'
 import type { CompletedItem } from '../../recipes/queue/outcomes/completed-jobs.js'
 import { tryParseJson, findRoundedInteger } from '../json-values.js'
@@ -16,17 +17,30 @@ export function recordOf({
   data,
   ...details
 }: Job): OutputRecord {
-  return { id, key, ...dataFieldsOf(data), ...details }
+  return { id, key, ...dataFieldsOf(data), ...details, ...outcomeFieldsOf(details) }
+}
+
+/** Replaces a progress or a result that JSON cannot hold by a field with its text. */
+function outcomeFieldsOf({ progress, result }: OutputRecord): OutputRecord {
+  const [typedProgress, typedResult] = [showTyped(progress), showTyped(result)]
+  return {
+    ...(typedProgress !== undefined && { progress: undefined, typedProgress }),
+    ...(typedResult !== undefined && { result: undefined, typedResult }),
+  }
 }
 
 export function dataFieldsOf(data: Buffer): OutputRecord {
   const value = tryParseJson(data)
   const isExact = value !== undefined && findRoundedInteger(String(data)) === undefined
-  return { value, base64: isExact ? undefined : data.toString('base64') }
+  return {
+    value,
+    typed: showTypedData(data),
+    base64: isExact ? undefined : data.toString('base64'),
+  }
 }
 
 export function dataCellOf(data: Buffer): string {
-  return excerpt(data.toString('utf8', 0, 4 * CELL_LENGTH), CELL_LENGTH)
+  return excerpt(showTypedData(data) ?? data.toString('utf8', 0, 4 * CELL_LENGTH), CELL_LENGTH)
 }
 
 export function rowOf(job: Job): OutputRecord {
@@ -35,12 +49,14 @@ export function rowOf(job: Job): OutputRecord {
   const texts = {
     error: error && excerpt(error, CELL_LENGTH),
     data: dataCellOf(data),
-    progress: jsonCellOf(progress),
-    result: jsonCellOf(result),
+    progress: valueCellOf(progress),
+    result: valueCellOf(result),
   }
   return { id, key, attempts, dueAt, startedAt, failedAt, completedAt, ...texts }
 }
 
-function jsonCellOf(value: unknown): string | undefined {
-  return value === undefined ? undefined : excerpt(JSON.stringify(value), CELL_LENGTH)
+function valueCellOf(value: unknown): string | undefined {
+  return value === undefined
+    ? undefined
+    : excerpt(showTyped(value) ?? JSON.stringify(value), CELL_LENGTH)
 }

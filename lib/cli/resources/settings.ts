@@ -1,8 +1,9 @@
 /**
- * `vivarium settings`: shows, replaces or resets the JSON value behind `shared.settings(NAME)`,
+ * `vivarium settings`: shows, replaces or resets the value behind `shared.settings(NAME)`,
  * which is stored in one znode. While nothing is stored, a program uses its own initial value.
  * dispatch.ts parses the arguments and calls these actions.
  */
+import { showTypedData } from '../../admin/shown-value.js'
 import { fetchZnode } from '../../recipes/common/reads.js'
 import { Config } from '../../recipes/state/config.js'
 import { EXIT, Failure } from '../failure.js'
@@ -41,15 +42,16 @@ async function read(
     output.note(
       `an integer is too large for JavaScript, so this output and your program have it rounded. vivarium get ${path} shows the stored digits`,
     )
-  if (value !== undefined)
-    return { value, version: found.stat.version, changedAt: new Date(found.stat.mtime) }
+  const typed = showTypedData(found.data)
+  if (value !== undefined || typed !== undefined)
+    return { value, typed, version: found.stat.version, changedAt: new Date(found.stat.mtime) }
   const message = `the settings ${quoted(name)} are not JSON. vivarium get ${path} shows them, and the action set replaces them`
   throw new Failure(EXIT.refused, 'BAD_DATA', message)
 }
 
 /** The list of all settings omits their values, because those may be long or secret. */
 async function summary(resource: Resource): Promise<OutputRecord> {
-  return { ...(await read(resource)), value: undefined }
+  return { ...(await read(resource)), value: undefined, typed: undefined }
 }
 
 async function show(resource: Resource): Promise<void> {
@@ -57,7 +59,9 @@ async function show(resource: Resource): Promise<void> {
   const stored = await read(resource, true)
   if (stored === undefined)
     throw notFound(`the settings ${quoted(name)} are empty, so the initial value counts`)
-  output.result({ name, ...stored }, () => `${JSON.stringify(stored['value'], undefined, 2)}\n`)
+  const { typed, value } = stored
+  const text = typeof typed === 'string' ? typed : JSON.stringify(value, undefined, 2)
+  output.result({ name, ...stored }, () => `${text}\n`)
 }
 
 async function set(

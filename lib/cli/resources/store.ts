@@ -4,6 +4,7 @@
  * these actions.
  */
 import { storedTextOf } from '../../admin/shown-text.js'
+import { valueFieldsOf } from '../../admin/shown-value.js'
 import { TTL_MS_MAX } from '../../core/protocol/retention.js'
 import { Store } from '../../recipes/store/store.js'
 import type { StoreEntry } from '../../recipes/store/store.js'
@@ -54,10 +55,9 @@ async function list(resource: Resource): Promise<void> {
 async function get(resource: Resource, shown: string): Promise<void> {
   const key = await storedKeyOf(resource, shown)
   const { value, ttl } = await entryOf(resource, key)
-  const content = Buffer.isBuffer(value) ? { base64: value.toString('base64') } : { value }
   printRecord(resource.output, {
     key,
-    ...content,
+    ...valueFieldsOf(value),
     ttlMs: ttl === Infinity ? undefined : Math.ceil(ttl),
   })
 }

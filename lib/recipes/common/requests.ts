@@ -10,7 +10,6 @@ import { onAbort } from '../../app/api/abort.js'
 import { badArguments, describe } from '../../app/api/arguments.js'
 import { INTERRUPTED, ignore } from '../../app/api/ignored-errors.js'
 import type { Coordinator, Data } from '../../app/session/coordinator.js'
-import { warnOfEmptied } from '../../app/api/non-json-values.js'
 import { checkValueSize } from '../../app/api/value-size.js'
 import type { Stat } from './persistent-watch.js'
 
@@ -113,7 +112,8 @@ export async function checkMayWrite(
 }
 
 /**
- * Encodes a value as JSON for a znode, and warns if that empties a part of it, such as a `Map`.
+ * Encodes a value as `JSON.stringify` does, for the adapters, whose libraries expect that. A
+ * program's own values go through `encodeValue`.
  *
  * @param bytesMax The call's limit, by default that of a znode. The caller checks the exact size.
  * @throws TypeError (`DATA_TOO_LARGE`) if the value is far larger.
@@ -122,13 +122,6 @@ export async function checkMayWrite(
  */
 export function toJson(value: unknown, bytesMax?: number): string {
   checkValueSize(value, bytesMax)
-  const json = stringify(value)
-  warnOfEmptied(value, json)
-  return json
-}
-
-/** Like `toJson` without the warning and the limit, for a text that is not stored. */
-export function stringify(value: unknown): string {
   let json: unknown
   try {
     json = JSON.stringify(value)

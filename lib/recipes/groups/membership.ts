@@ -12,7 +12,7 @@ import type { Coordinator } from '../../app/session/coordinator.js'
 import type { DefaultSession } from '../../app/session/default-session.js'
 import { quiet, isExpectedError } from '../common/call-lifecycle.js'
 import { Ownership } from '../common/ownership.js'
-import { toJson } from '../common/requests.js'
+import { encodeValue } from '../../app/api/value-text.js'
 import { codeOf, reasonOf } from '../../core/base/kind.js'
 import { warn } from '../../app/api/warning.js'
 import { deleteOwn } from '../common/contender-znodes.js'
@@ -82,7 +82,7 @@ export class Membership<S extends Coordinator = DefaultSession> {
   /**
    * Replaces the metadata. Two calls take effect in their order.
    *
-   * @param metadata Any value that JSON can express.
+   * @param metadata Any value that a store accepts.
    * @throws ZooKeeperError if `held` is false. The code gives the reason, such as `NO_NODE` after
    *   `leave` or after the znode was deleted.
    */
@@ -91,7 +91,7 @@ export class Membership<S extends Coordinator = DefaultSession> {
   }
 
   async #update(metadata: unknown, options?: RequestOptions): Promise<void> {
-    const data = toJson(metadata)
+    const data = encodeValue(metadata)
     // Do not write after a loss, because the path may belong to another member by now.
     if (!this.held) throw this.#ownership.whyNotHeld()
     const ops = [checkSameZnode(this.path, this.token), op.setData(this.path, data)]

@@ -157,7 +157,7 @@ export interface ConsumeOptions<Delay = number> extends RequestOptions, RetryOpt
    */
   readonly keepDead?: KeepDead | undefined
   /**
-   * Keeps completed jobs, with the JSON value that their function has returned, for `result`, `get`
+   * Keeps completed jobs, with the value that their function has returned, for `result`, `get`
    * and `list`. While this consumer runs, it deletes the oldest ones beyond `count` and those older
    * than `age`. By default a completed job leaves nothing behind.
    */

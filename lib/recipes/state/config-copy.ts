@@ -1,9 +1,10 @@
 /**
  * A process's parsed copy of the last complete values of a `ConfigSet`, which stores each value as
- * the JSON of one child znode. An update reads only the znodes that have changed.
+ * the data of one child znode. An update reads only the znodes that have changed.
  */
 import { codeOf } from '../../core/base/kind.js'
 import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
+import { decodeZnodeValue } from '../../app/api/value-text.js'
 import { warn } from '../../app/api/warning.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Mirror } from '../../app/session/state/mirror.js'
@@ -11,7 +12,7 @@ import { isSameData } from '../../core/protocol/stat.js'
 import type { Stat } from '../common/persistent-watch.js'
 import { UnreadChanges } from './live-object.js'
 
-/** The values of a {@link ConfigSet}: JSON values by name. */
+/** The values of a {@link ConfigSet}, by name. */
 export type ConfigValues = Readonly<Record<string, unknown>>
 
 /** Where the values are. */
@@ -114,7 +115,8 @@ export class ConfigCopy {
     const known = this.#entries?.get(name)
     if (known !== undefined && isSameData(known.stat, stat)) return known
     try {
-      return { value: session.local.getDataSync(path, { encoding: 'json' }).data, stat }
+      const { data } = session.local.getDataSync(path, { encoding: 'utf8' })
+      return { value: decodeZnodeValue(path, data), stat }
     } catch (error) {
       if (codeOf(error) !== 'BAD_DATA') throw error
       if (!this.#hasWarned)

@@ -5,7 +5,7 @@
  */
 import { argumentError, copyData } from '../../app/api/arguments.js'
 import type { Stored } from './key-table.js'
-import { bytesOf } from '../../app/api/non-json-values.js'
+import { bytesOf } from '../../app/api/bytes.js'
 import { checkValueSize } from '../../app/api/value-size.js'
 import * as valueText from '../../app/api/value-text.js'
 import { toJson } from '../common/requests.js'

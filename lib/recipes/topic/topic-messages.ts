@@ -1,9 +1,9 @@
 /**
  * The stored format of a topic's messages.
  *
- * A write replaces the data of one znode, with one message in each line. A line is JSON, or `b` and
- * bytes in Base64. Subscribers on replicas read the data while the txn is applied, so the tree
- * keeps no history. The znode's version counts the writes.
+ * A write replaces the data of one znode, with one message in each line. A line is the text of a
+ * value (value-text.ts), or `b` and bytes in Base64. Subscribers on replicas read the data while
+ * the txn is applied, so the tree keeps no history. The znode's version counts the writes.
  *
  * A client can read only after the txn, when the data may already be overwritten. So it registers
  * its subscription below the znode's child `subscribers`. While a registration exists, each write
@@ -16,10 +16,10 @@
  */
 import { joinPath } from '../../core/protocol/path.js'
 import { argumentError } from '../../app/api/arguments.js'
-import { bytesOf } from '../../app/api/non-json-values.js'
-import { toJson } from '../common/requests.js'
+import { bytesOf } from '../../app/api/bytes.js'
+import { decodeValue, encodeValue } from '../../app/api/value-text.js'
 
-/** The maximum size of one message: of its bytes, or of its JSON text. */
+/** The maximum size of one message: of its bytes, or of its text. */
 export const MESSAGE_BYTES_MAX: number = 512 * 1024
 /** The leader deletes the znode this long after the last write. */
 export const IDLE_MS = 30_000
@@ -64,7 +64,7 @@ export function isKept(name: string): boolean {
   return /^kept--?\d{10,}$/.test(name) || isUnnumbered(name)
 }
 
-/** No JSON text begins with this letter. */
+/** No text of a value begins with this letter. */
 const BYTES = 'b'
 
 /** @throws TypeError (`BAD_ARGUMENTS` or `DATA_TOO_LARGE`) if the value cannot be a message. */
@@ -74,15 +74,15 @@ export function toLine(value: unknown): string {
     checkSize(bytes.length)
     return BYTES + Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64')
   }
-  const json = toJson(value, MESSAGE_BYTES_MAX)
+  const text = encodeValue(value, MESSAGE_BYTES_MAX)
   // A UTF-16 code unit takes at most three bytes.
-  if (json.length * 3 > MESSAGE_BYTES_MAX) checkSize(Buffer.byteLength(json))
-  return json
+  if (text.length * 3 > MESSAGE_BYTES_MAX) checkSize(Buffer.byteLength(text))
+  return text
 }
 
 /** @throws SyntaxError if the line is not a message. */
 export function fromLine(line: string): unknown {
-  if (!line.startsWith(BYTES)) return JSON.parse(line)
+  if (!line.startsWith(BYTES)) return decodeValue(line)
   const text = line.slice(1).trimEnd()
   const bytes = Buffer.from(text, 'base64')
   // Node.js skips what is not Base64.

@@ -74,9 +74,9 @@ export class Topic<T = unknown> {
    * of their calls, also without `await`. The call never waits for slow subscribers, but it waits
    * while there is no leader, unless it has a `timeout`.
    *
-   * @param value A JSON value or bytes, of at most 512 KiB. Each subscriber gets its own copy of
-   *   what `JSON.stringify` has made of it.
-   * @throws TypeError (`BAD_ARGUMENTS` or `DATA_TOO_LARGE`) if the value is neither JSON nor bytes,
+   * @param value A value of up to 512 KiB, of which each subscriber gets its own copy. It may
+   *   contain JSON's types, dates, bytes, maps, sets and BigInts.
+   * @throws TypeError (`BAD_ARGUMENTS` or `DATA_TOO_LARGE`) if the value contains anything else,
    *   or is too large.
    */
   publish(value: T, options?: TimeoutOptions): Promise<void> {

@@ -130,7 +130,7 @@ test.serial('a worker logs its start, its attempts, its retention and its end', 
     keepCompleted: { age: 0 },
   }
   await logs(
-    () => work(queue, (data) => (data.length > 0 ? fail(data) : 1n), options),
+    () => work(queue, (data) => (data.length > 0 ? fail(data) : /a/), options),
     `a consumer starts in session ${zk.id}, with concurrency 2`,
     'loaded the names of 0 jobs',
   )

@@ -104,7 +104,7 @@ inBoth(
   'a result that cannot be stored does not repeat its job',
   async (t, { one, zk, world, errors }) => {
     const queue = one.queue<number>('q')
-    const results = [1n, 'x'.repeat(2 ** 20), 'x'.repeat(20_000), 'denied']
+    const results = [/a/, 'x'.repeat(2 ** 20), 'x'.repeat(20_000), 'denied']
     const runs: number[] = []
     queue.work((n) => (runs.push(n), results[n]), KEEP)
     for (const n of results.keys()) {

@@ -23,10 +23,11 @@ test('each call refuses a far too large value without encoding it', async (t) =>
     (value) => new ConfigSet(zk, '/set').change({ value }),
     (value) => new GroupMembership(zk, '/group').join(value),
   ]
-  const witness = { toJSON: () => t.fail('the value was encoded') }
+  const witness = { enumerable: true, get: () => t.fail('the whole value was read') }
+  const watched = (value: object): object => Object.defineProperty(value, 'witness', witness)
   const bytes = Buffer.alloc(TEXT.length)
   for (const call of calls)
-    for (const value of [TEXT, { witness, body: TEXT }, { witness, files: [{ bytes }] }])
+    for (const value of [TEXT, watched({ body: TEXT }), watched({ files: [{ bytes }] })])
       await t.throwsAsync(call(value), EARLY, String(call))
   await t.throwsAsync(zk.create('/a', TEXT), EARLY)
   const ops = Array.from({ length: 20 }, () => op.setData('/a', bytes.subarray(0, 1_000_000)))
@@ -53,18 +54,11 @@ test('the error of validate comes before that of the size', async (t) => {
   }
 })
 
-test('the check of a size runs no getter or toJSON, and counts only what is stored', async (t) => {
+test('the check of a size counts only what is stored', async (t) => {
   const { one } = await services(t, 'replicas')
-  let runs = 0
-  const value = {
-    get counted() {
-      return ++runs
-    },
-    brief: { text: TEXT, toJSON: () => ++runs },
-    bytes: Object.assign(Buffer.alloc(TEXT.length), { toJSON: () => ++runs }),
-  }
+  const value = { shown: 1 }
   await one.store('s').set('k', Object.defineProperty(value, 'hidden', { value: TEXT }))
-  t.deepEqual(await one.store('s').get('k'), { counted: 1, brief: 2, bytes: 3 })
+  t.deepEqual(await one.store('s').get('k'), { shown: 1 })
   const cycle: unknown[] = [TEXT.slice(0, 400_000)]
   cycle.push(cycle)
   await t.throwsAsync(one.store('s').set('k', cycle), { code: 'BAD_ARGUMENTS' })

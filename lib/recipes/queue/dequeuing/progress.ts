@@ -4,14 +4,15 @@ import { argumentError } from '../../../app/api/arguments.js'
 import { INTERRUPTED, ignore, ignoring } from '../../../app/api/ignored-errors.js'
 import { checkSameZnode, op } from '../../../app/api/op.js'
 import type { Op } from '../../../app/api/op.js'
+import { encodeValue } from '../../../app/api/value-text.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { deleteOwn } from '../../common/contender-znodes.js'
 import { perPath } from '../../common/per-path.js'
 import { fetchZnode } from '../../common/reads.js'
-import { toJson } from '../../common/requests.js'
 import { sleep } from '../../common/wait-for.js'
 import type { Claim } from '../index/claim.js'
-import { progressPath } from '../znodes/outcome-format.js'
+import { progressPath, valueFieldText, valueIn } from '../znodes/outcome-format.js'
+import type { StoredProgress } from '../znodes/outcome-format.js'
 import { multiInFolders } from '../znodes/queue-folders.js'
 import { parseObject } from '../znodes/queue-format.js'
 
@@ -21,9 +22,9 @@ const INTERVAL_MS = 100
 
 /** @throws TypeError (`BAD_ARGUMENTS` or `DATA_TOO_LARGE`) */
 export function encodeProgress(value: unknown): string {
-  const json = toJson(value, BYTES_MAX)
-  const bytes = Buffer.byteLength(json)
-  if (bytes <= BYTES_MAX) return `{"progress":${json}}`
+  const text = encodeValue(value, BYTES_MAX)
+  const bytes = Buffer.byteLength(text)
+  if (bytes <= BYTES_MAX) return `{${valueFieldText('progress', text)}}`
   throw argumentError(
     'DATA_TOO_LARGE',
     `the progress of a job must be at most ${BYTES_MAX} bytes of JSON, not ${bytes}`,
@@ -50,7 +51,7 @@ export class ProgressWriter {
   }
 
   /** The newest value, which may not be stored yet. */
-  get fields(): { readonly progress?: unknown } {
+  get fields(): StoredProgress {
     return JSON.parse(this.#text) as object
   }
 
@@ -104,7 +105,7 @@ export async function fetchProgress(
   path: string,
 ): Promise<{ readonly progress?: unknown }> {
   const own = perPath(session.current, ProgressWriter).get(path)
-  const { progress } =
-    own?.fields ?? parseObject<{ progress: unknown }>((await fetchZnode(session, path))?.data)
+  const stored = own?.fields ?? parseObject<StoredProgress>((await fetchZnode(session, path))?.data)
+  const progress = valueIn(stored, 'progress')
   return progress === undefined ? {} : { progress }
 }

@@ -11,7 +11,7 @@ import { op } from '../../../app/api/op.js'
 import type { Op } from '../../../app/api/op.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { payloadBytesOf } from '../../common/multis.js'
-import { toJson } from '../../common/requests.js'
+import { encodeValue } from '../../../app/api/value-text.js'
 import type { Claim } from '../index/claim.js'
 import type { QueueItem } from '../dequeuing/queue-item.js'
 import { logJob } from '../queue-log.js'
@@ -122,7 +122,7 @@ function recordOf(item: Item, result: unknown, evicts: boolean): JobRecord {
     creationOf(item, line.length + stored.length > bytesMax ? line : Buffer.concat([line, stored]))
   let reason: string
   try {
-    const line = completionLine(fields, result === undefined ? undefined : toJson(result))
+    const line = completionLine(fields, result === undefined ? undefined : encodeValue(result))
     if (line.length <= bytesMax) return { ops: withData(line) }
     reason = `its record must have at most ${bytesMax} bytes, not ${line.length}`
     if (isTight) reason = `the state is three quarters full, so ${reason}`

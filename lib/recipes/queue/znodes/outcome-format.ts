@@ -2,6 +2,8 @@
  * The storage format of completed jobs, progress and cancellation. Only a program that uses these
  * features gets their znodes.
  */
+import { ignore } from '../../../app/api/ignored-errors.js'
+import { decodeValue, isTypedText } from '../../../app/api/value-text.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { fetchZnode } from '../../common/reads.js'
 import { parseObject, pathIn } from './queue-format.js'
@@ -23,8 +25,20 @@ const COMPLETED_NAME = /^(id=[^,@]+,)?\d+\.\d+$/
  */
 export type JobIdentity = Pick<ItemStat, 'ctime' | 'czxid'>
 
+/**
+ * The field of a JSON record that holds a value which is not plain JSON, as a string with its text
+ * (value-text.ts). A plain value is the field `progress` or `result` itself.
+ */
+const TYPED_FIELD = { progress: 'typedProgress', result: 'typedResult' } as const
+
+/** The fields in which a record stores progress. At most one is set. */
+export interface StoredProgress {
+  readonly progress?: unknown
+  readonly typedProgress?: unknown
+}
+
 /** The first line of a completed job's znode, as JSON. The job's data follows that line. */
-export interface Completion {
+export interface Completion extends StoredProgress {
   /**
    * A job may be evicted if its line begins with this field and `createdAt`
    * (core/tree/kept-results.ts).
@@ -37,8 +51,8 @@ export interface Completion {
   readonly attempts: number
   readonly createdAt: number
   readonly startedAt: number
-  readonly progress?: unknown
   readonly result?: unknown
+  readonly typedResult?: unknown
   /** Why the result is missing. */
   readonly error?: string | undefined
 }
@@ -58,17 +72,42 @@ export function parseCompletedName(name: string): { idMarker: string | undefined
   return match === null ? undefined : { idMarker: match[1] }
 }
 
-/** @param resultJson Passed as text, so that a large result is serialized only once. */
-export function completionLine(fields: Omit<Completion, 'result'>, resultJson?: string): Buffer {
-  const result = resultJson === undefined ? '' : `,"result":${resultJson}`
+/** Returns `"name":value`, for a JSON record. `text` is a result of `encodeValue`. */
+export function valueFieldText(name: keyof typeof TYPED_FIELD, text: string): string {
+  return isTypedText(text) ? `"${TYPED_FIELD[name]}":${JSON.stringify(text)}` : `"${name}":${text}`
+}
+
+/** @returns `undefined` if the record has no such value, or an invalid one. */
+export function valueIn(record: Partial<Completion>, name: keyof typeof TYPED_FIELD): unknown {
+  const text = record[TYPED_FIELD[name]]
+  try {
+    return typeof text === 'string' ? decodeValue(text) : record[name]
+  } catch (error) {
+    ignore(error, 'parse a value in the record of a job', 'SyntaxError')
+    return undefined
+  }
+}
+
+/** @param resultText Passed as text, so that a large result is serialized only once. */
+export function completionLine(fields: Omit<Completion, 'result'>, resultText?: string): Buffer {
+  const result = resultText === undefined ? '' : `,${valueFieldText('result', resultText)}`
   return Buffer.from(`${JSON.stringify(fields).slice(0, -1)}${result}}\n`)
 }
 
 export function parseCompletion(stored: Buffer): Partial<Completion> & { readonly data: Buffer } {
   const end = stored.indexOf('\n') + 1
   const fields = parseObject<Completion>(stored.subarray(0, end))
-  const error = fields.attempts === undefined ? 'its record is invalid' : fields.error
-  return { ...fields, error, data: stored.subarray(end) }
+  const result = valueIn(fields, 'result')
+  const isInvalid =
+    fields.attempts === undefined || ('typedResult' in fields && result === undefined)
+  const error = isInvalid ? 'its record is invalid' : fields.error
+  return {
+    ...fields,
+    progress: valueIn(fields, 'progress'),
+    result,
+    error,
+    data: stored.subarray(end),
+  }
 }
 
 /** The name has the czxid of the lock, so a late write can never show up in another attempt. */

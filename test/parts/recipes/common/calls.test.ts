@@ -6,7 +6,7 @@ import { isExpectedError } from '../../../../lib/recipes/common/call-lifecycle.j
 import { Latest } from '../../../../lib/recipes/common/latest.js'
 import { Users, perPath } from '../../../../lib/recipes/common/per-path.js'
 import { persistentWatch } from '../../../../lib/recipes/common/persistent-watch.js'
-import { abortable, stringify } from '../../../../lib/recipes/common/requests.js'
+import { abortable, toJson } from '../../../../lib/recipes/common/requests.js'
 import { ResumableObject, identityOf } from '../../../../lib/recipes/common/resumable-object.js'
 import { inSlices } from '../../../../lib/recipes/common/slices.js'
 import {
@@ -283,13 +283,13 @@ test('a slice ends after 10 ms, or with 500 pending visits', async (t) => {
 
 test('a value without a JSON text is refused with the cause, and other errors pass', (t) => {
   const throwing = (error: Error): unknown =>
-    stringify({
+    toJson({
       toJSON() {
         throw error
       },
     })
   const code = 'BAD_ARGUMENTS'
-  t.throws(() => stringify(undefined), { code, message: /as JSON, not undefined$/ })
+  t.throws(() => toJson(undefined), { code, message: /as JSON, not undefined$/ })
   t.throws(() => throwing(new TypeError('call stack')), { code, message: /as JSON: call stack$/ })
   t.throws(() => throwing(new RangeError('Maximum call stack size')), {
     code,

@@ -150,7 +150,7 @@ export function describeCall(call: Call): string {
 
 export function show(value: unknown): string {
   const replacer = (_: string, part: unknown): unknown =>
-    typeof part === 'bigint' ? `${part}n` : part
+    part instanceof RegExp ? part.source : part
   return JSON.stringify(value, replacer)?.replaceAll('"', '') ?? 'undefined'
 }
 

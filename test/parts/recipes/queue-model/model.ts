@@ -42,8 +42,8 @@ export interface Retention {
 
 /** What is kept of the attempt that has completed a job. */
 export interface Completion {
-  /** A `bigint` stands for all results that cannot be stored. */
-  readonly result: string | bigint | undefined
+  /** A `RegExp` stands for all results that cannot be stored. */
+  readonly result: string | RegExp | undefined
   readonly progress: string | undefined
   readonly attempts: number
   readonly startedAt: number
@@ -227,7 +227,7 @@ export class QueueModel {
     if (this.items.some(isJob)) return undefined
     if (this.deadLetters.some(isJob)) return 'JOB_FAILED'
     const completion = this.completed.find(isJob)?.completion
-    if (completion === undefined || typeof completion.result === 'bigint') return 'NO_RESULT'
+    if (completion === undefined || completion.result instanceof RegExp) return 'NO_RESULT'
     return { value: completion.result }
   }
 

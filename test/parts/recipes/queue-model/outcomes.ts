@@ -283,6 +283,6 @@ function endOf({ startedAt, endedAt, consumer }: Run): number {
 }
 
 function textOf(kept: Kept | undefined): string {
-  const result = typeof kept?.result === 'bigint' ? undefined : kept?.result
+  const result = kept?.result instanceof RegExp ? undefined : kept?.result
   return show(kept && { result, progress: kept.progress, attempts: kept.attempts })
 }

@@ -10,8 +10,8 @@ import type { AnyState, Outcome, PutOptions } from './model.js'
 export const QUEUE = '/model/jobs'
 /** The reason of an abort by the test. */
 export const ENOUGH = 'enough'
-/** A result that has no JSON text. */
-export const UNSTORABLE = 1n
+/** A result that cannot be stored. */
+export const UNSTORABLE: RegExp = /unstorable/
 
 export class RecordedQueue {
   readonly user: User<Coordinator>

@@ -215,7 +215,7 @@ test('an aborted `replace` leaves complete values complete, and incomplete value
 
 test('a value that JSON cannot express is refused with a code', async (t) => {
   const { sessions } = await scene(t)
-  t.is(await codeOf(new ConfigSet(sessions[0], '/app').change({ a: 1n })), 'BAD_ARGUMENTS')
+  t.is(await codeOf(new ConfigSet(sessions[0], '/app').change({ a: /a/ })), 'BAD_ARGUMENTS')
 })
 
 test('an empty znode has no value yet: `ready` waits for one, or writes `initial`', async (t) => {

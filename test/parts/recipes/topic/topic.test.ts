@@ -91,7 +91,7 @@ test('JSON values and bytes arrive as they were at the call, and each subscriber
 test('bad values and options are refused', async (t) => {
   const { sessions } = await scene(t)
   const topic = new Topic(sessions[0], '/events')
-  for (const value of [undefined, 1n, () => 1])
+  for (const value of [undefined, /a/, () => 1])
     t.is(await codeOf(topic.publish(value)), 'BAD_ARGUMENTS')
   for (const value of [Buffer.alloc(512 * 1024 + 1), '€'.repeat(174_763)])
     t.is(await codeOf(topic.publish(value)), 'DATA_TOO_LARGE')
