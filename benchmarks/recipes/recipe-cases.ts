@@ -241,7 +241,10 @@ export const CASES: Readonly<Record<string, Case>> = {
     size: 300,
     prepare: async (stage) => {
       const set = await filledSet(stage)
-      return () => all(stage.size, (key) => set.values?.[key])
+      return () => {
+        const { values } = set
+        return all(stage.size, (key) => values?.[key])
+      }
     },
   },
   'ConfigSet, keys that each change': {

@@ -57,8 +57,8 @@ export class ConfigCopy {
 
   get values(): ConfigValues | undefined {
     if (this.#entries === undefined) return undefined
-    return (this.#values ??= Object.freeze(
-      Object.fromEntries(Array.from(this.#entries, ([name, { value }]) => [name, value])),
+    return (this.#values ??= Object.fromEntries(
+      Array.from(this.#entries, ([name, { value }]) => [name, value]),
     ))
   }
 

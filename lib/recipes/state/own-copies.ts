@@ -36,6 +36,11 @@ export function ownCopy<T>(value: T): T {
   return copyParts(value, new Map())
 }
 
+/** A faster `ownCopy` for a value that was just decoded, and that no program has seen. */
+export function decodedCopy<T>(value: T): T {
+  return copyParts(value, undefined)
+}
+
 /** True for an object of no class. */
 export function isPlainObject(value: unknown): value is Fields {
   if (typeof value !== 'object' || value === null) return false

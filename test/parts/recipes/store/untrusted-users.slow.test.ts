@@ -298,13 +298,15 @@ test.serial('long values that have left a full heap are read and replaced as usu
 
 test.serial('reading all values does not keep all of them decoded', async (t) => {
   const { session } = await start(t, 'replica')
-  const store = new Store(session, '/store')
-  await flood((key) => store.set(key, { list: Array.from({ length: 100 }, () => 0) }), 2000)
+  const writer = new Store(session, '/store')
+  await flood((key) => writer.set(key, { list: Array.from({ length: 100 }, () => 0) }), 2000)
+  let decoded = 0
+  const store = new Store(session, '/store', { validate: (value) => (decoded++, value) })
   const first = store.get('stranger-0')
-  t.is(store.get('stranger-0'), first)
+  t.deepEqual([store.get('stranger-0'), decoded], [first, 1])
   t.is([...store.values()].length, 2000)
-  t.not(store.get('stranger-0'), first)
-  t.deepEqual(store.get('stranger-0'), first)
+  decoded = 0
+  t.deepEqual([store.get('stranger-0'), decoded], [first, 1])
 })
 
 test.serial('a limit holds for a year', async (t) => {
