@@ -89,9 +89,9 @@ export type Validator<T> =
 /** The option for checking the values of a queue, a store, a topic or settings at run time. */
 export interface ValidateOptions<T, V = Validator<T>> {
   /**
-   * A synchronous schema (such as one of zod or valibot) or predicate that checks each value that is
-   * written or read. Readers get the result of a schema, so it may have defaults and conversions.
-   * A write stores those defaults, and does not store the fields that the schema strips.
+   * A synchronous schema (such as one of zod or valibot) or predicate that checks each value that
+   * is written or read. Readers get the result of a schema, so it may have defaults and
+   * conversions. A write stores those defaults, and not the fields that the schema strips.
    *
    * A write of an invalid value rejects with ZooKeeperError `BAD_DATA`, which has a schema's
    * `issues`, or with the error that the function throws. An invalid stored value is not used, and
