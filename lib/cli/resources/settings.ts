@@ -43,15 +43,17 @@ async function read(
       `an integer is too large for JavaScript, so this output and your program have it rounded. vivarium get ${path} shows the stored digits`,
     )
   const typed = showTypedData(found.data)
-  if (value !== undefined || typed !== undefined)
-    return { value, typed, version: found.stat.version, changedAt: new Date(found.stat.mtime) }
+  const change = { version: found.stat.version, changedAt: new Date(found.stat.mtime) }
+  if (typed !== undefined) return { typed, ...change }
+  if (value !== undefined) return { value, ...change }
   const message = `the settings ${quoted(name)} are not JSON. vivarium get ${path} shows them, and the action set replaces them`
   throw new Failure(EXIT.refused, 'BAD_DATA', message)
 }
 
 /** The list of all settings omits their values, because those may be long or secret. */
 async function summary(resource: Resource): Promise<OutputRecord> {
-  return { ...(await read(resource)), value: undefined, typed: undefined }
+  const { typed: _typed, ...stored } = (await read(resource)) ?? {}
+  return { ...stored, value: undefined }
 }
 
 async function show(resource: Resource): Promise<void> {
