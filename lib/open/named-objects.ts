@@ -6,7 +6,7 @@
 import { badArguments, checkDefined, checkOptions, describe } from '../app/api/arguments.js'
 import type { OptionSet } from '../core/base/option-set.js'
 import { checkText } from '../app/api/short-name.js'
-import { toJson } from '../recipes/common/requests.js'
+import { copyValue, encodeValue } from '../app/api/value-text.js'
 import { RememberedOptions } from './remembered-options.js'
 import type { Declaration } from './remembered-options.js'
 import { checkValidator, validated } from './validation.js'
@@ -38,7 +38,7 @@ type Make<Options, Value> = (
  * These options concern only the reads of one object, so a later call may pass other values, and
  * gets an object of its own.
  */
-const READ_OPTIONS: readonly string[] = ['consistency', 'clone']
+const READ_OPTIONS: readonly string[] = ['consistency']
 
 export class NamedObjects<Options extends object, Value extends object> {
   readonly #names: OptionSet<Options>
@@ -166,7 +166,7 @@ function changesOf(name: string, first: Declaration<object>, given: Fields): Fie
 
 function textOf(value: unknown): string {
   return typeof value === 'object'
-    ? toJson(value, Infinity)
+    ? encodeValue(value, Infinity)
     : `${typeof value} ${String(value as string)}`
 }
 
@@ -176,7 +176,7 @@ function textOf(value: unknown): string {
  */
 function copyOf<Options extends object>(options: Options): Options {
   if (!('initial' in options) || typeof options.initial !== 'object') return { ...options }
-  return { ...options, initial: JSON.parse(toJson(options.initial, Infinity)) as unknown }
+  return { ...options, initial: copyValue(options.initial, Infinity) }
 }
 
 function checkOf(declaration: Declaration<ValidateOptions<unknown>>): Check<unknown> {

@@ -3,67 +3,91 @@
  * program gets it. Reading never writes the initial value, so a name that was never set has no
  * znode.
  */
+import { isDeepStrictEqual } from 'node:util'
 import { withoutContext } from '../app/api/caller-context.js'
 import { codeOf, isPromise } from '../core/base/kind.js'
 import { parentOf } from '../core/protocol/path.js'
-import { badArguments, checkBoolean, checkFunction, describe } from '../app/api/arguments.js'
+import { badArguments, checkFunction, describe } from '../app/api/arguments.js'
 import { INTERRUPTED, ignoring } from '../app/api/ignored-errors.js'
+import { checkUpdateResult } from '../app/api/update-result.js'
+import { decodeValue, encodeValue } from '../app/api/value-text.js'
 import type { Coordinator } from '../app/session/coordinator.js'
 import type { ErrorContext } from '../app/session/service.js'
 import { namedPath } from '../recipes/common/named-paths.js'
 import { peekStat } from '../recipes/common/reads.js'
-import { abortable, toJson } from '../recipes/common/requests.js'
+import { abortable } from '../recipes/common/requests.js'
 import { checkTimeoutOptions, withTimeout } from '../recipes/common/timeouts.js'
 import type { TimeoutOptions } from '../recipes/common/timeouts.js'
 import { refuseSurplusArguments } from '../recipes/common/surplus-arguments.js'
-import { Config } from '../recipes/state/config.js'
-import { allowingChanges, checkWriteBack, mutableCopy } from '../recipes/state/frozen-values.js'
-import type { CloneOptions } from '../recipes/state/frozen-values.js'
+import { Config, TEXT_OF } from '../recipes/state/config.js'
+import type { InternalConfigOptions } from '../recipes/state/config.js'
+import { copierOf } from '../recipes/state/own-copies.js'
+import type { Copier } from '../recipes/state/own-copies.js'
 import { preserving } from '../recipes/state/preserve-fields.js'
-import type { PreserveOptions } from '../recipes/state/preserve-fields.js'
+import { storedForm } from '../recipes/state/stored-form.js'
 import { listening, untilAborted } from './background.js'
 import type { Running } from './background.js'
+import { withInitialFields } from './initial-fields.js'
 import type { Check, Created } from './named-objects.js'
 import type { OpenService } from './open-service.js'
-import { checkSecondPass, frozen } from './validation.js'
+import { asStored, checkSecondPass } from './validation.js'
 import type { ValidateOptions, Validator } from './validation.js'
 
 /** The options of {@link Shared.settings}: the initial value, and validation. */
-export interface SettingsOptions<T, V = Validator<T>>
-  extends ValidateOptions<T, V>, PreserveOptions, CloneOptions {
+export interface SettingsOptions<T, V = Validator<T>> extends ValidateOptions<T, V> {
   /**
-   * The JSON value to use while none is stored, and after the znode was deleted. It must pass
+   * The value to use while none is stored, and after the znode was deleted. It must pass
    * `validate`, and is not stored itself.
+   *
+   * It also fills the fields that a stored value lacks, in plain objects at any depth. So a write
+   * cannot remove one of its fields, and rejects with `BAD_ARGUMENTS` if it lacks one. Store `null`
+   * instead, or use a Map for entries that come and go.
    */
   readonly initial: T
 }
 
-/**
- * The value type of the underlying `Config`. It serializes to the input of `validate`, which is
- * therefore what gets stored, while `value` has the result of `validate` for readers.
- */
+/** The value type of the underlying `Config`. */
 class Checked<T> {
-  readonly value: T
-  readonly #json: string
+  /** What is stored, and what each reader passes to `validate`. */
+  readonly text: string
+  /** Returns the result of `validate` for one reader. */
+  readonly copy: Copier<T>
 
   constructor(input: unknown, check: Check<T>, bytesMax?: number) {
-    this.#json = toJson(input, bytesMax)
-    this.value = frozen(check(this.toJSON()))
-  }
-
-  toJSON(): unknown {
-    return JSON.parse(this.#json)
+    const text = encodeValue(input, bytesMax)
+    this.text = text
+    this.copy = copierOf(() => check(decodeValue(text)))
   }
 }
 
-interface Parts<T> extends PreserveOptions, CloneOptions {
+/**
+ * Adds the missing fields of `initial` to a stored value.
+ *
+ * @returns `undefined` if none is missing, or if `validate` refuses the result, as it may for
+ *   another variant of a union.
+ */
+function filled<T>(
+  stored: unknown,
+  initial: Checked<T>,
+  check: Check<T>,
+): { readonly checked: Checked<T>; readonly field: string } | undefined {
+  let field: string | undefined
+  const whole = withInitialFields(stored, decodeValue(initial.text), (path) => (field ??= path))
+  try {
+    return field === undefined ? undefined : { checked: new Checked(whole, check, Infinity), field }
+    // oxlint-disable-next-line errors/named-catch -- a program's `validate` can throw anything
+  } catch {
+    return undefined
+  }
+}
+
+interface Parts<T> {
   readonly service: OpenService
   readonly context: ErrorContext
   readonly config: Config<Checked<T>, Coordinator>
   readonly initial: Checked<T>
   readonly check: Check<T>
-  /** `Infinity` with `validate`, whose error comes before that of the size. */
-  readonly bytesMax: number | undefined
+  readonly hasValidator: boolean
   /**
    * The values whose znode was deleted. The config keeps showing its last value then, but the
    * settings must show `initial`.
@@ -72,7 +96,7 @@ interface Parts<T> extends PreserveOptions, CloneOptions {
 }
 
 /**
- * One JSON value, such as a configuration or feature flags, that every process keeps in memory and
+ * One value, such as a configuration or feature flags, that every process keeps in memory and
  * that follows the changes of all processes. Get it from {@link Shared.settings}.
  *
  * If another program stores an invalid value, the last valid one stays in use, and the error goes
@@ -113,18 +137,11 @@ export class SharedSettings<T = unknown, Input = T> {
   static #make<T>(
     service: OpenService,
     name: string,
-    {
-      initial: initialValue,
-      preserve,
-      clone,
-      validate: validator,
-    }: Partial<SettingsOptions<unknown>>,
+    { initial: initialValue, validate: validator }: Partial<SettingsOptions<unknown>>,
     check: Check<T>,
   ): Created<SharedSettings<T>> {
     if (initialValue === undefined)
       throw badArguments(`the settings ${describe(name)} need the option 'initial'`)
-    checkBoolean('preserve', preserve)
-    checkBoolean('clone', clone)
     const { session } = service
     const context = { kind: 'settings', name } as const
     const path = namedPath('settings', name)
@@ -133,9 +150,16 @@ export class SharedSettings<T = unknown, Input = T> {
     const validate = (value: unknown): Checked<T> => {
       if (value instanceof Checked) return value as Checked<T>
       const isEmpty = value === null && session.local.existsSync(path)?.dataLength === 0
-      return isEmpty ? initial : new Checked(value, check)
+      return isEmpty
+        ? initial
+        : (filled(value, initial, check)?.checked ?? new Checked(value, check))
     }
-    const config = new Config<Checked<T>, Coordinator>(session, path, { initial, validate })
+    const options: InternalConfigOptions<Checked<T>> = {
+      initial,
+      validate,
+      [TEXT_OF]: ({ text }) => text,
+    }
+    const config = new Config<Checked<T>, Coordinator>(session, path, options)
     const deleted = new WeakSet<Checked<T>>()
     config.on('invalid', (error) => {
       if (!isDeleted(error)) service.report(error, context)
@@ -147,10 +171,8 @@ export class SharedSettings<T = unknown, Input = T> {
       config,
       initial,
       check,
-      bytesMax: validator === undefined ? undefined : Infinity,
+      hasValidator: validator !== undefined,
       deleted,
-      preserve,
-      clone,
     })
     return { object, close: () => config.close() }
   }
@@ -176,14 +198,16 @@ export class SharedSettings<T = unknown, Input = T> {
 
   /**
    * The newest valid value that this process knows, or `initial` while none is stored. It comes
-   * from memory, also during an outage, so a change by another process shows a moment later. It is
-   * read-only (deeply frozen): use `update` to change it. With the option `clone`, each access
-   * returns a new mutable copy.
+   * from memory, also during an outage, so a change by another process shows a moment later.
+   *
+   * Each access returns a new copy, so an assignment to `settings.value.field` changes nothing. Use
+   * {@link SharedSettings.update} to change the settings, and keep a large value in a variable
+   * while you read its fields.
    */
   get value(): T {
     const { config, initial, deleted } = this.#parts
     const { fault, value } = config
-    return this.#valueOf(isDeleted(fault) || deleted.has(value) ? initial : value)
+    return (isDeleted(fault) || deleted.has(value) ? initial : value).copy()
   }
 
   /**
@@ -191,7 +215,7 @@ export class SharedSettings<T = unknown, Input = T> {
    * write wins, so use {@link SharedSettings.update} to change one field without undoing a
    * concurrent change.
    *
-   * @throws TypeError (`BAD_ARGUMENTS` or `DATA_TOO_LARGE`) if the value is not JSON, or has more
+   * @throws TypeError (`BAD_ARGUMENTS` or `DATA_TOO_LARGE`) if the value is invalid, or has more
    *   than 1 MiB.
    * @throws ZooKeeperError `BAD_DATA`, or the error that `validate` throws, if `validate` refuses
    *   the value.
@@ -209,12 +233,9 @@ export class SharedSettings<T = unknown, Input = T> {
    * ```
    */
   set(value: Input, options?: TimeoutOptions): Promise<void> {
-    const { service, config, check, initial } = this.#parts
-    const input: unknown = value
-    if (input === Config.shownValue(config)?.value || input === initial.value)
-      checkWriteBack(this.path, value, SharedSettings.prototype, 'set')
+    const { service, config } = this.#parts
     return service.callWithSignal(this.path, options, async (signal) => {
-      const checked = new Checked(value, check, this.#parts.bytesMax)
+      const checked = this.#toWrite(value)
       const [{ session }, parent] = [service, parentOf(this.path)]
       // Without the parent, the write would be repeated behind later requests of the session.
       if (peekStat(session, this.path) === null && !peekStat(session, parent))
@@ -230,18 +251,14 @@ export class SharedSettings<T = unknown, Input = T> {
    * resolves with the new value. `change` runs again if another write comes in between (optimistic
    * concurrency), so it should have no side effects.
    *
-   * Without the option `clone`, the value is frozen, and `change` runs again with a copy if
-   * modifying the value throws. Outside strict mode, JavaScript ignores such an assignment, so it
-   * can be lost, and a `change` that returns an equal value can run up to three times. So use
-   * `clone` in CommonJS.
-   *
-   * @param change Gets the value, and returns the new one, which may be its modified argument. It
-   *   may be asynchronous, and its time counts towards the timeout. If it throws, the call rejects
-   *   with that error.
+   * @param change Gets its own copy of the value, and returns the new one, which may be its
+   *   modified argument. It may be asynchronous, and its time counts towards the timeout. If it
+   *   throws, the call rejects with that error.
    * @throws TypeError (`BAD_ARGUMENTS`) if `validate` would convert its own result again, or refuse
    *   it. Use `set` with such a schema.
    * @throws The errors of {@link SharedSettings.set}. It also rejects if the stored value is
-   *   invalid, which `set` can repair.
+   *   invalid, which `set` can repair, or if the stored fields that `validate` leaves out have no
+   *   clear place in the result. Otherwise those are kept.
    * @example
    * ```ts
    * import { open } from 'vivarium'
@@ -254,25 +271,26 @@ export class SharedSettings<T = unknown, Input = T> {
    * ```
    */
   update(change: (value: T) => Input | Promise<Input>, options?: TimeoutOptions): Promise<T> {
-    const { service, config, initial, check, preserve, clone } = this.#parts
-    const target = { session: service.session, path: this.path, validate: check, preserve }
-    const changeValue =
-      clone === true
-        ? change
-        : allowingChanges(change, SharedSettings.prototype, 'update', options?.signal)
+    const { service, config, initial, check } = this.#parts
+    const target = { session: service.session, path: this.path, validate: check }
     return service.call(this.path, options, async (effective) => {
       checkTimeoutOptions(effective)
       checkFunction('the first argument of update', change)
-      const [timed, limits] = service.limitChange(changeValue, effective)
+      const [timed, limits] = service.limitChange(change, effective)
       let awaited: string | undefined = 'earlier writes of this session or for a response'
       const limited = (old: Checked<T>, signal?: AbortSignal): Checked<T> | Promise<Checked<T>> => {
-        const value = this.#valueOf(old)
+        const value = old.copy()
         checkSecondPass(check, value)
-        const complete = preserving(target, old === initial ? undefined : old.toJSON(), value)
+        const complete = preserving(
+          target,
+          old === initial ? undefined : decodeValue(old.text),
+          value,
+        )
         const toChecked = (next: Input): Checked<T> => {
           awaited = undefined
-          const checked = new Checked(complete(next), check, this.#parts.bytesMax)
-          checkSecondPass(check, checked.value)
+          checkUpdateResult(this.path, next)
+          const checked = this.#toWrite(next, complete)
+          checkSecondPass(check, checked.copy())
           return checked
         }
         awaited = 'the function of the update'
@@ -282,7 +300,7 @@ export class SharedSettings<T = unknown, Input = T> {
       const updated = await withTimeout({ ...target, awaited: () => awaited }, limits, (signal) =>
         config.update((old) => limited(old, signal), { signal }),
       )
-      return this.#valueOf(updated)
+      return updated.copy()
     })
   }
 
@@ -301,7 +319,7 @@ export class SharedSettings<T = unknown, Input = T> {
     const { service, context, config } = this.#parts
     return listening(service, context, listener, (emit, signal) => {
       // The listeners refer to this object, so that it is not collected.
-      const onChange = (checked: Checked<T>): void => emit(this.#valueOf(checked))
+      const onChange = (checked: Checked<T>): void => emit(checked.copy())
       const onInvalid = (error: unknown): void => {
         if (isDeleted(error)) onChange(this.#parts.initial)
       }
@@ -310,17 +328,18 @@ export class SharedSettings<T = unknown, Input = T> {
     })
   }
 
-  #valueOf(checked: Checked<T>): T {
-    const { check, clone } = this.#parts
-    if (clone !== true) return checked.value
-    try {
-      // Only `validate` can make new instances of classes, such as a `Date`.
-      return mutableCopy(check(checked.toJSON()))
-      // oxlint-disable-next-line errors/named-catch -- a program's `validate` can throw anything
-    } catch {
-      // A value that was valid stays in use, even if `validate` refuses it by now.
-      return mutableCopy(checked.value)
-    }
+  /** @param complete Adds the stored fields that `validate` hides. */
+  #toWrite(value: Input, complete?: ReturnType<typeof preserving>): Checked<T> {
+    const { check, hasValidator, initial } = this.#parts
+    const written = hasValidator ? storedForm(check, asStored(value)) : value
+    const whole = hasValidator && complete ? complete(value, written) : written
+    // The error of `validate` comes before that of the size.
+    const checked = new Checked(whole, check, hasValidator ? Infinity : undefined)
+    const read = filled(whole, initial, check)
+    if (read === undefined || isDeepStrictEqual(read.checked.copy(), checked.copy())) return checked
+    throw badArguments(
+      `the value for ${this.path} lacks the field ${describe(read.field)}, which readers would get from 'initial'. Give it a value, or null`,
+    )
   }
 }
 

@@ -6,6 +6,7 @@ import { checkFunction } from '../app/api/arguments.js'
 import { namedPath } from '../recipes/common/named-paths.js'
 import type { TimeoutOptions } from '../recipes/common/timeouts.js'
 import { refuseSurplusArguments } from '../recipes/common/surplus-arguments.js'
+import { storedForm } from '../recipes/state/stored-form.js'
 import { Topic } from '../recipes/topic/topic.js'
 import { fromLine, toLine } from '../recipes/topic/topic-messages.js'
 import type { Subscription } from '../recipes/topic/topic-subscription.js'
@@ -57,8 +58,8 @@ export class SharedTopic<T = unknown, Input = T> {
    * when the message is durable, and does not wait for the subscribers. If there are none, nobody
    * gets the message.
    *
-   * @param value JSON or bytes, up to 512 KiB. Each subscriber gets its own copy of what
-   *   `JSON.stringify` made of it, or a `Buffer`.
+   * @param value A value of up to 512 KiB, of which each subscriber gets its own copy. It may
+   *   contain JSON's types, dates, bytes, maps, sets and BigInts. Anything else is refused.
    * @throws TypeError (`BAD_ARGUMENTS` or `DATA_TOO_LARGE`) if the value or an option is invalid.
    * @throws ZooKeeperError `BAD_DATA`, or the error that `validate` throws, if `validate` refuses
    *   the value.
@@ -76,8 +77,8 @@ export class SharedTopic<T = unknown, Input = T> {
    */
   publish(value: Input, options?: TimeoutOptions): Promise<void> {
     return this.#service.call(this.path, options, (given) => {
-      this.#check?.(fromLine(toLine(value)))
-      return this.#topic.publish(value, given)
+      const check = this.#check
+      return this.#topic.publish(check ? storedForm(check, fromLine(toLine(value))) : value, given)
     })
   }
 

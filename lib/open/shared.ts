@@ -30,7 +30,6 @@ import type { SingletonJob } from '../recipes/jobs/singleton.js'
 import { RATE_LIMITER_OPTIONS } from '../recipes/limits/rate-limiter.js'
 import { STORE_OPTIONS } from '../recipes/store/store.js'
 import { CONFIG_OPTIONS } from '../recipes/state/config.js'
-import type { CloneOptions } from '../recipes/state/frozen-values.js'
 import { inBackground, retryWithBackoff, reportingAfterAbort, untilAborted } from './background.js'
 import type { Running } from './background.js'
 import { NamedObjects } from './named-objects.js'
@@ -53,7 +52,7 @@ import type { InputOf, OutputOf, ValidateOptions, Validator } from './validation
 const RECENT_SETTINGS_MAX = 32
 
 const SHARED_SCHEDULE_OPTIONS = without(SCHEDULE_OPTIONS, 'signal', 'onError')
-const SETTINGS_OPTIONS = { ...without(CONFIG_OPTIONS, 'resume'), clone: true } as const
+const SETTINGS_OPTIONS = without(CONFIG_OPTIONS, 'resume')
 
 /**
  * The result of {@link open}: the job queues, distributed locks, key-value stores, topics, rate
@@ -65,7 +64,7 @@ const SETTINGS_OPTIONS = { ...without(CONFIG_OPTIONS, 'resume'), clone: true } a
  *
  * **Options.** A name keeps the options of its first use in this object. A later call gets those
  * that it leaves out, and throws `BAD_ARGUMENTS` if it adds or changes one. Only another
- * `consistency`, another `clone`, or a `validate` in place of the first one is allowed: that call
+ * `consistency`, or a `validate` in place of the first one is allowed: that call
  * returns a separate object for the same data, and does not affect other calls. A validator that is
  * written inside the call is a new one each time, so define it once.
  *
@@ -99,17 +98,16 @@ export class Shared<S extends Coordinator = Coordinator> {
   readonly #recentSettings = new Set<SharedSettings>()
 
   /** @internal Called only by `open`. */
-  constructor(service: OpenService, defaults: CloneOptions) {
+  constructor(service: OpenService) {
     this.zk = service.session as S
     this.#service = service
     tolerateBlockedThreads(service.session)
     Object.defineProperty(this, SERVICE, { value: service })
-    const cloneOf = ({ clone = defaults.clone }: CloneOptions = {}): boolean | undefined => clone
     this.#queues = new NamedObjects({ validate: true }, (name, options, check) => ({
       object: new SharedQueue(service, name, options?.validate && check),
     }))
     this.#stores = new NamedObjects(without(STORE_OPTIONS, 'timeout'), (name, options, check) => ({
-      object: new SharedStore(service, name, { ...options, clone: cloneOf(options) }, check),
+      object: new SharedStore(service, name, options ?? {}, check),
     }))
     this.#topics = new NamedObjects({ validate: true }, (name, options, check) => ({
       object: new SharedTopic(service, name, options?.validate && check),
@@ -118,12 +116,12 @@ export class Shared<S extends Coordinator = Coordinator> {
       object: new SharedLimit(service, name, options),
     }))
     this.#settings = new NamedObjects(SETTINGS_OPTIONS, (name, options, check) =>
-      SharedSettings.make(service, name, { ...options, clone: cloneOf(options) }, check),
+      SharedSettings.make(service, name, options ?? {}, check),
     )
   }
 
   /**
-   * Returns the job queue with this name. Any process can `put` a JSON value into it, and one of
+   * Returns the job queue with this name. Any process can `put` a value into it, and one of
    * the processes that call `work` runs the job. Jobs survive restarts. A job that throws is
    * retried, and becomes a dead letter after 5 attempts by default.
    *
@@ -155,7 +153,7 @@ export class Shared<S extends Coordinator = Coordinator> {
   }
 
   /**
-   * Returns the key-value store with this name: a map of JSON values or bytes that all processes
+   * Returns the key-value store with this name: a map of values that all processes
    * share, with optional expiry (TTL), atomic counters and compare-and-set. Use it for a cache,
    * logins or idempotency keys. Its data survives restarts.
    *
@@ -244,7 +242,7 @@ export class Shared<S extends Coordinator = Coordinator> {
   }
 
   /**
-   * Resolves with the settings with this name: one JSON value, such as a configuration or feature
+   * Resolves with the settings with this name: one value, such as a configuration or feature
    * flags, that every process keeps in memory and that follows the changes of all processes.
    * Reading its `value` is synchronous, and also works during an outage.
    *

@@ -8,8 +8,7 @@ import { isBytes, isPromise, reasonOf } from '../core/base/kind.js'
 import { badArguments, describe } from '../app/api/arguments.js'
 import { handled } from '../app/api/deferred.js'
 import { refusalError } from '../app/api/refusal.js'
-import { bytesOf } from '../app/api/non-json-values.js'
-import { stringify } from '../recipes/common/requests.js'
+import { copyValue } from '../app/api/value-text.js'
 
 /** The number of a schema's issues that an error names. */
 const ISSUES_MAX = 5
@@ -78,25 +77,25 @@ interface ZodSchema<T> {
 
 /**
  * The type of the option `validate`: a {@link StandardSchema} or a function, which must both be
- * synchronous. A function refuses a value by throwing or by returning `false`, and accepts it by
- * returning `true` or `undefined`. Any other result is the value to use.
+ * synchronous. A function is a predicate: it accepts a value by returning `true`, and refuses it by
+ * returning `false` or by throwing. Any other result refuses the value too. Only a schema can
+ * convert a value or add defaults.
  */
 export type Validator<T> =
   | StandardSchema<T>
   | ((value: unknown) => value is T)
-  | ((value: unknown) => T | boolean | void)
+  | ((value: unknown) => boolean)
 
 /** The option for checking the values of a queue, a store, a topic or settings at run time. */
 export interface ValidateOptions<T, V = Validator<T>> {
   /**
-   * A synchronous schema (such as one of zod or valibot) or function that checks each value that is
-   * written or read. What you pass is stored, and readers get the result of `validate`. So a schema
-   * may have defaults and conversions.
+   * A synchronous schema (such as one of zod or valibot) or predicate that checks each value that
+   * is written or read. Readers get the result of a schema, so it may have defaults and
+   * conversions. A write stores those defaults, and not the fields that the schema strips.
    *
    * A write of an invalid value rejects with ZooKeeperError `BAD_DATA`, which has a schema's
    * `issues`, or with the error that the function throws. An invalid stored value is not used, and
-   * its error goes to the option `onError` of `open`. A store's `add` does not check the sum, which
-   * is checked only when it is read.
+   * its error goes to the option `onError` of `open`. A store with `validate` refuses `add`.
    *
    * If a refinement of zod throws, the error is the `cause` of a `BAD_DATA`. Another schema that
    * throws rejects with its own error.
@@ -117,9 +116,7 @@ type ResultOf<V> =
     ? T
     : V extends ((value: unknown) => value is infer T)
       ? T
-      : V extends (value: unknown) => infer Result
-        ? Exclude<Result, boolean | void>
-        : unknown
+      : unknown
 
 /** The type that readers get. It is `T` if the validator does not tell it. */
 export type OutputOf<V, T> = Or<ResultOf<V>, T>
@@ -149,24 +146,14 @@ export function validated<T>(validator: Validator<T> | undefined, value: unknown
     if (outcome.issues === undefined) return outcome.value as T
     throw refusedBySchema(outcome.issues)
   }
-  const result = synchronous(validator(value))
+  const result: unknown = synchronous(validator(value))
+  if (result === true) return value as T
   if (result === false)
     throw refusalError({ code: 'BAD_DATA', message: "'validate' has returned false" })
-  return (result === true || result === undefined ? value : result) as T
-}
-
-/**
- * Freezes the plain objects and arrays in a result of `validate`, because all readers of a process
- * share it.
- */
-export function frozen<T>(result: T): T {
-  const parts = new Set<unknown>([result])
-  for (const part of parts) {
-    if (typeof part !== 'object' || part === null) continue
-    const isPlain = Array.isArray(part) || Object.getPrototypeOf(part) === Object.prototype
-    if (isPlain) for (const inner of Object.values(Object.freeze(part))) parts.add(inner)
-  }
-  return result
+  // Any other result may be an error message, a report or a converted value. It may hold secrets.
+  const kind = result ? `a value of the type ${typeof result}` : describe(result)
+  const message = `'validate' has returned ${kind}, but a function must return true for a valid value. To convert values, pass a schema`
+  throw refusalError({ code: 'BAD_DATA', message })
 }
 
 /**
@@ -190,9 +177,7 @@ export function checkSecondPass<T>(check: (value: unknown) => T, result: T): voi
 
 /** Returns a copy of the value as a reader would get it. */
 export function asStored(value: unknown): unknown {
-  if (isBytes(value)) return value
-  const bytes = bytesOf(value)
-  return bytes === undefined ? JSON.parse(stringify(value)) : Buffer.from(bytes)
+  return isBytes(value) ? value : copyValue(value, Infinity)
 }
 
 /** A schema may be a function too. */

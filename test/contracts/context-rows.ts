@@ -168,7 +168,9 @@ export const VIRTUAL_ROWS: readonly Row<VirtualScene>[] = [
     of: 'SharedQueue.work:retried ValidateOptions.validate:job OpenOptions.onError:job',
     async give({ zk }, _, job, validate, onError) {
       const own = await vivarium.open({ session: zk, onError })
-      own.queue('one', { validate }).work(() => job() ?? fail(), { concurrency: 2, timeout: 1000 })
+      own
+        .queue('one', { validate: () => validate() ?? true })
+        .work(() => job() ?? fail(), { concurrency: 2, timeout: 1000 })
     },
     provoke: ({ other }) => times(8, (n) => other.queue('one').put(n, { delay: 100 * n })),
     calls: 10,
@@ -217,10 +219,11 @@ export const VIRTUAL_ROWS: readonly Row<VirtualScene>[] = [
     calls: 4,
   },
   {
-    of: 'SharedQueue.work:toJSON OpenOptions.onError:result BulkOptions.filter:completed',
-    async give({ zk }, name, toJSON, onError, filter) {
+    of: 'SharedQueue.work:getter OpenOptions.onError:result BulkOptions.filter:completed',
+    async give({ zk }, name, getter, onError, filter) {
       const queue = (await vivarium.open({ session: zk, onError })).queue(name)
-      queue.work(() => ({ toJSON: () => toJSON() ?? fail() }), { keepCompleted: { count: 1 } })
+      const field = { enumerable: true, get: () => getter() ?? fail() }
+      queue.work(() => Object.defineProperty({}, 'field', field), { keepCompleted: { count: 1 } })
       await tenant.run('stranger', () => queue.put(1, { id: 'i' }))
       await queue.result('i').catch(asIs)
       await queue.withResults().clear('completed', { filter: () => filter() ?? true })
@@ -231,7 +234,9 @@ export const VIRTUAL_ROWS: readonly Row<VirtualScene>[] = [
     async give({ shared }, name, job, validate) {
       shared.queue(name).work(job)
       await tenant.run('stranger', () => shared.queue(name).schedule('i', { every: 1000 }, 1))
-      const checked = tenant.run('maker', () => shared.queue(`checked-${name}`, { validate }))
+      const checked = tenant.run('maker', () =>
+        shared.queue(`checked-${name}`, { validate: () => validate() ?? true }),
+      )
       await checked.schedule('i', '0 3 * * *', 1)
       await checked.schedules()
     },
@@ -344,7 +349,7 @@ export const VIRTUAL_ROWS: readonly Row<VirtualScene>[] = [
         () =>
           [
             new Store(zk, `/${name}`, { validate: strict(validate) }).on('invalid', invalid),
-            shared.queue(name, { validate: named }),
+            shared.queue(name, { validate: () => named() ?? true }),
             shared.topic(name, {
               validate: { '~standard': { validate: (value: unknown) => schema() ?? { value } } },
             }),

@@ -93,7 +93,7 @@ export function deepFreeze(root: unknown): unknown {
   const open: unknown[] = [root]
   while (open.length > 0) {
     const value = open.pop()
-    if (typeof value !== 'object' || value === null) continue
+    if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) continue
     Object.freeze(value)
     for (const part of Object.values(value)) open.push(part)
   }

@@ -1,9 +1,10 @@
 /**
  * A process's parsed copy of the last complete values of a `ConfigSet`, which stores each value as
- * the JSON of one child znode. An update reads only the znodes that have changed.
+ * the data of one child znode. An update reads only the znodes that have changed.
  */
 import { codeOf } from '../../core/base/kind.js'
 import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
+import { decodeZnodeValue } from '../../app/api/value-text.js'
 import { warn } from '../../app/api/warning.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Mirror } from '../../app/session/state/mirror.js'
@@ -11,7 +12,7 @@ import { isSameData } from '../../core/protocol/stat.js'
 import type { Stat } from '../common/persistent-watch.js'
 import { UnreadChanges } from './live-object.js'
 
-/** The values of a {@link ConfigSet}: JSON values by name. */
+/** The values of a {@link ConfigSet}, by name. */
 export type ConfigValues = Readonly<Record<string, unknown>>
 
 /** Where the values are. */
@@ -54,15 +55,10 @@ export class ConfigCopy {
     this.#unread = new UnreadChanges(layout.path)
   }
 
-  /** `values`, if that object has been built since the last change. Never builds it. */
-  get builtValues(): ConfigValues | undefined {
-    return this.#values
-  }
-
   get values(): ConfigValues | undefined {
     if (this.#entries === undefined) return undefined
-    return (this.#values ??= Object.freeze(
-      Object.fromEntries(Array.from(this.#entries, ([name, { value }]) => [name, value])),
+    return (this.#values ??= Object.fromEntries(
+      Array.from(this.#entries, ([name, { value }]) => [name, value]),
     ))
   }
 
@@ -119,7 +115,8 @@ export class ConfigCopy {
     const known = this.#entries?.get(name)
     if (known !== undefined && isSameData(known.stat, stat)) return known
     try {
-      return { value: session.local.getDataSync(path, { encoding: 'json' }).data, stat }
+      const { data } = session.local.getDataSync(path, { encoding: 'utf8' })
+      return { value: decodeZnodeValue(path, data), stat }
     } catch (error) {
       if (codeOf(error) !== 'BAD_DATA') throw error
       if (!this.#hasWarned)

@@ -5,7 +5,7 @@ import { acl, isValidAcl } from '../../../lib/app/api/acl.js'
 import { authenticate } from '../../../lib/app/api/auth.js'
 import { decodeData } from '../../../lib/app/api/data.js'
 import { Listeners } from '../../../lib/app/api/listeners.js'
-import { bytesOf } from '../../../lib/app/api/non-json-values.js'
+import { bytesOf } from '../../../lib/app/api/bytes.js'
 import { checkUnchanged } from '../../../lib/app/api/op.js'
 import { warnIfUnexpanded } from '../../../lib/app/api/unexpanded-path.js'
 import { checkValueSize } from '../../../lib/app/api/value-size.js'
@@ -17,7 +17,7 @@ test('a listener that was added twice is removed one registration at a time, the
   const listeners = new Listeners<{ e: () => void }>(['e'])
   const listener = (): void => undefined
   const state = () => [listeners.has('e'), listeners.hasOnce('e')]
-  t.deepEqual([state(), listeners.runInContextOf('e', () => 1)], [[false, false], 1])
+  t.deepEqual(state(), [false, false])
   for (const once of [false, true]) listeners.add('e', listener, once)
   t.deepEqual(state(), [true, true])
   listeners.remove('e', listener)

@@ -6,11 +6,16 @@ import { open } from '../../../lib/index.js'
 import type { Session, Shared } from '../../../lib/index.js'
 import { NamedObjects } from '../../../lib/open/named-objects.js'
 import { RememberedOptions } from '../../../lib/open/remembered-options.js'
-import { checkSecondPass, frozen, validated } from '../../../lib/open/validation.js'
+import { checkSecondPass, validated } from '../../../lib/open/validation.js'
 import { ensemble } from '../../virtual-time.js'
 import type { Ensemble } from '../../../lib/testing/index.js'
+import { schema } from './support.js'
 
 const nothing = (): void => undefined
+
+function refuse(): never {
+  throw Object.assign(new Error('invalid'), { code: 'BAD_DATA' })
+}
 
 async function alone(
   t: ExecutionContext,
@@ -99,18 +104,10 @@ test('the error of a validator says why, with the first five issues of a schema'
   })
   t.is(validated(parsing({ data: 2 }), 1), 2)
   t.throws(() => validated(parsing({ error: { issues } }), 1), { message: error.message })
-  t.is(
-    validated(() => null, 1),
-    null,
-  )
   t.throws(() => checkSecondPass((n) => Number(n) + 1, 1), {
     code: 'BAD_ARGUMENTS',
     message: /^update needs .* Use set$/,
   })
-  t.deepEqual(
-    frozen([{}, [null], new Date()]).map((part) => Object.isFrozen(part)),
-    [true, true, false],
-  )
 })
 
 test('each bad argument of an object of open is named', async (t) => {
@@ -137,8 +134,8 @@ test('each bad argument of an object of open is named', async (t) => {
     [() => shared.store('s', { timeout: 1 } as object), /^unknown option 'timeout'/],
     [() => shared.settings('t'), /^the settings "t" need the option 'initial'$/],
     [() => shared.settings('t', { resume: true } as never), /^unknown option 'resume'/],
-    [() => shared.settings('t', { initial: 1, preserve: bad }), /^option 'preserve' must/],
-    [() => shared.settings('t', { initial: 1, clone: bad }), /^option 'clone' must/],
+    [() => shared.store('t', { preserve: true } as object), /^unknown option 'preserve'/],
+    [() => shared.store('t', { clone: true } as object), /^unknown option 'clone'/],
   ]
   for (const name of ['signal', 'onError']) {
     rows.push([() => shared.queue('q').work(nothing, { [name]: 1 }), /^unknown option/])
@@ -177,7 +174,9 @@ test('the listings and filters of a queue get validated values', async (t) => {
   const { world, shared, errors } = await alone(t)
   const unchecked = (await open({ session: shared.zk, connect: undefined })).queue('q')
   for (const n of [0, 1, 2, 3]) await unchecked.put(n, { id: String(n) })
-  const queue = shared.queue<number>('q', { validate: (n) => n !== 0 && 10 * Number(n) })
+  const queue = shared.queue<number>('q', {
+    validate: schema((n) => (n === 0 ? refuse() : 10 * Number(n))),
+  })
   const waiting = async (): Promise<unknown[]> => {
     const values = []
     for await (const { value } of queue.list('waiting')) values.push(value)

@@ -1,12 +1,7 @@
-// What an update stores: for frozen values, and for fields that `validate` hides.
+// What an update stores: its copy of the value, and the fields that `validate` hides.
 import test from 'ava'
-import { runInThisContext } from 'node:vm'
-import { allowingChanges, mutableCopy } from '../../../../lib/recipes/state/frozen-values.js'
-import {
-  beforeReplacingInvalid,
-  preserving,
-} from '../../../../lib/recipes/state/preserve-fields.js'
-import { fakeSession, warningsOf } from '../fake-session.js'
+import { copierOf, ownCopy } from '../../../../lib/recipes/state/own-copies.js'
+import { preserving } from '../../../../lib/recipes/state/preserve-fields.js'
 
 /** Hides each field `h`, and each item 'h'. */
 const validate = (value: unknown): unknown =>
@@ -17,8 +12,8 @@ const validate = (value: unknown): unknown =>
 const [one, two, hidden] = [{ n: 1 }, { n: 2 }, { n: 1, h: 1 }]
 const REFUSAL = 'an update of /p has written nothing, because'
 
-test('preserve puts hidden data back where its place is clear, and refuses otherwise', (t) => {
-  const context = { session: fakeSession(), path: '/p', validate, preserve: true }
+test('an update puts hidden data back where its place is clear, and refuses otherwise', (t) => {
+  const context = { path: '/p', validate }
   const rows: [stored: unknown, next: unknown, whole?: unknown][] = [
     [hidden, two, { n: 2, h: 1 }],
     [hidden, {}, { h: 1 }],
@@ -76,100 +71,31 @@ test('preserve puts hidden data back where its place is clear, and refuses other
   const complete = preserving(context, { a: hidden, b: one }, shown)
   t.deepEqual(complete({ ...shown }), { a: hidden, b: one })
   t.throws(() => complete({ a: shown.b, b: shown.a }), { message })
-  t.throws(() => preserving(context, hidden, { n: 1n })(one), {
-    message: `${REFUSAL} 'validate' leaves out stored data, and its result is not JSON`,
-  })
-  t.throws(() => beforeReplacingInvalid(context), {
-    message: `${REFUSAL} 'validate' refuses the stored value`,
+  t.throws(() => preserving(context, hidden, { n: Symbol('n') })(one), {
+    message: `${REFUSAL} 'validate' leaves out stored data, and its result cannot be stored`,
   })
 })
 
-test('without preserve, only a real loss warns, once for each of 20 paths', (t) => {
-  const advice = "The option 'preserve' keeps such data"
-  const rows = [
-    [hidden, two, true],
-    [[hidden], [two], true],
-    [hidden, hidden, false],
-    [{ a: hidden }, {}, false],
-    [one, {}, false],
-    [undefined, one, false],
-  ] as const
-  for (const [stored, next, isLoss] of rows) {
-    const complete = preserving(
-      { session: fakeSession(), path: '/p', validate },
-      stored,
-      stored && validate(stored),
-    )
-    t.deepEqual(
-      warningsOf(() => t.is(complete(next), next)),
-      isLoss ? [`an update of /p drops stored fields that 'validate' leaves out. ${advice}`] : [],
-    )
+test('an update keeps typed values whole, and loses nothing that is hidden in a map', (t) => {
+  const context = {
+    path: '/p',
+    validate: (value: unknown) => ({ ...(value as object), h: undefined }),
   }
-  const session = fakeSession()
-  const warnings = warningsOf(() => {
-    for (let at = 0; at < 50; at++)
-      beforeReplacingInvalid({ session, path: `/${at >> 1}`, validate })
+  const typed = (n: number) => ({
+    date: new Date(n),
+    map: new Map([[n, n]]),
+    set: new Set([n]),
+    bytes: Buffer.alloc(3 - n),
+    list: [BigInt(n), NaN],
   })
-  t.deepEqual(warnings.slice(19), [
-    `an update of /19 drops a stored value that 'validate' refuses. ${advice}`,
-  ])
+  t.deepEqual(preserving(context, { ...typed(1), h: 1 }, typed(1))(typed(2)), { ...typed(2), h: 1 })
+  const mapOf = (item: object) => ({ map: new Map([['k', item]]) })
+  const complete = preserving({ path: '/p', validate: () => 1 }, mapOf(hidden), mapOf(one))
+  t.deepEqual(complete({ ...mapOf(one), n: 1 }), { ...mapOf(hidden), n: 1 })
+  t.throws(() => complete(mapOf(two)), { code: 'BAD_DATA' })
 })
 
-test('outside strict mode, a function runs again only if it may have lost an assignment', (t) => {
-  const original = Object.freeze({ a: 1, b: Object.freeze([1]) })
-  const same = JSON.stringify(original)
-  let runs = 0
-  const target = {
-    update: (change: (value: object) => unknown): unknown =>
-      allowingChanges(
-        (value: object) => {
-          runs += 1
-          return change(value)
-        },
-        target,
-        'update',
-      )(original),
-  }
-  const run = (body: string): unknown => {
-    const code = `(function (target, original) { return target.update((v) => { ${body} }) })`
-    return (runInThisContext(code) as (...args: object[]) => unknown)(target, original)
-  }
-  const rows: [body: string, json: string | undefined, runs: number][] = [
-    ['return null', 'null', 1],
-    ['return { ...v }', same, 2],
-    ['v.a = 2; return v', '{"a":2,"b":[1]}', 2],
-    ['v.c = 2; return v', '{"a":1,"b":[1],"c":2}', 2],
-    ['delete v.a; v.a = 1; return v', '{"b":[1],"a":1}', 2],
-    ['v.b.length = 2; return v', '{"a":1,"b":[1,null]}', 2],
-    ['v.b.pop(); return v', '{"a":1,"b":[]}', 2],
-    ['return v === original ? v : 5', same, 3],
-    ['return v === original ? undefined : 5', undefined, 2],
-    ['v.a = 2; return v.a === 2 ? 5 : undefined', '5', 2],
-    ['if (v === original) return v; throw new Error()', same, 2],
-  ]
-  const hooks = (): unknown => [
-    Error.stackTraceLimit,
-    Object.getOwnPropertyDescriptor(Error, 'prepareStackTrace'),
-  ]
-  const before = hooks()
-  for (const [body, ...expected] of rows) {
-    runs = 0
-    t.deepEqual<unknown, unknown>([JSON.stringify(run(body)), runs], expected, body)
-  }
-  t.deepEqual(hooks(), before)
-  t.throws(() => run('v.b.push(1)'), { name: 'TypeError' })
-  t.throws(() => run('v.a = 2; if (v.a === 2) throw new Error("own"); return v'), {
-    message: 'own',
-  })
-  const failing = (error: string): unknown =>
-    run(`if (v === original) throw new ${error}; return 5`)
-  for (const text of ['readonly property', 'Unable to delete property'])
-    t.is(failing(`TypeError('${text}')`), 5)
-  for (const error of ['TypeError("other")', 'Error("not extensible")'])
-    t.throws(() => failing(error))
-})
-
-test('a mutable copy shares only the objects that their fields do not describe', (t) => {
+test('a copy shares only the objects that their fields do not describe', (t) => {
   const accessor = {
     n: 1,
     get m() {
@@ -178,13 +104,29 @@ test('a mutable copy shares only the objects that their fields do not describe',
   }
   for (const part of [
     null,
-    new Date(),
+    new URL('file:///'),
     accessor,
     { [Symbol('hidden')]: 1 },
     new (class extends Array {})(),
   ])
-    t.is(mutableCopy([part])[0], part)
-  const copy = mutableCopy([one, one])
+    t.is(ownCopy([part])[0], part)
+  const copy = ownCopy([one, one])
   t.not(copy[0], one)
   t.is(copy[0], copy[1])
+})
+
+test('a change to a date, a map, a set or bytes reaches no other copy', (t) => {
+  const make = () => ({
+    date: new Date(1),
+    map: new Map([[{ n: 1 }, [1]]]),
+    set: new Set([{ n: 1 }]),
+    bytes: Buffer.of(1),
+  })
+  const copy = copierOf(make)
+  const { date, map, set, bytes } = copy()
+  date.setTime(2)
+  bytes.fill(2)
+  for (const [key, list] of map) key.n = list.push(2)
+  for (const item of set) item.n = 2
+  t.deepEqual(copy(), make())
 })
