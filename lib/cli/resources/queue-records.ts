@@ -32,11 +32,9 @@ function outcomeFieldsOf({ progress, result }: OutputRecord): OutputRecord {
 export function dataFieldsOf(data: Buffer): OutputRecord {
   const value = tryParseJson(data)
   const isExact = value !== undefined && findRoundedInteger(String(data)) === undefined
-  return {
-    value,
-    typed: showTypedData(data),
-    base64: isExact ? undefined : data.toString('base64'),
-  }
+  const base64 = isExact ? undefined : data.toString('base64')
+  const typed = showTypedData(data)
+  return typed === undefined ? { value, base64 } : { typed, base64 }
 }
 
 export function dataCellOf(data: Buffer): string {
