@@ -52,7 +52,7 @@ export interface ThrottlerRecord {
  * ```
  */
 export class ThrottlerStore {
-  readonly #backend: Backend<never>
+  readonly #backend: Backend<number>
 
   /**
    * Creates the storage. It can be used at once.
@@ -90,12 +90,16 @@ export class ThrottlerStore {
 }
 
 async function countHit(
-  { session, store: { path }, options, checkEnsemble }: Opened<never>,
+  { session, store, options, checkEnsemble }: Opened<number>,
   key: string,
   ttlMs: number,
   limit: number,
   blockMs: number,
 ): Promise<ThrottlerRecord> {
+  // The path can also have a store with counters of fixed windows. They count until they expire.
+  const counter = store.entry(key) ?? { value: 0, ttl: 0 }
+  if (counter.value >= BLOCKED_POINTS) return blockedRecord(limit, counter.ttl)
+  const { path } = store
   const keys = SharedKeys.of(session, path, 'limits')
   const { writes, copy } = keys
   const { evicts = false, maxKeys = Infinity } = options
@@ -113,7 +117,8 @@ async function countHit(
     })
 
   const intervalMs = storeTtlOf(ttlMs)
-  const take: Command = { kind: 'take', key, count: 1, limit, intervalMs, format: 2 }
+  const rest = Math.max(limit - counter.value, 0)
+  const take: Command = { kind: 'take', key, count: 1, limit: rest, intervalMs, format: 2 }
   const { allowed, remaining, retryAfter } =
     writes.refusalOf(take) ?? (await write<Consumption>(take))
   const points = pointsIn(copy.tryRead()?.rows.get(key))
@@ -128,6 +133,10 @@ async function countHit(
     leftMs = storeTtlOf(blockMs)
     await write({ kind: 'block', key, ttlMs: leftMs })
   }
+  return blockedRecord(limit, leftMs)
+}
+
+function blockedRecord(limit: number, leftMs: number): ThrottlerRecord {
   const seconds = Math.ceil(leftMs / 1000)
   return {
     totalHits: limit + 1,

@@ -110,3 +110,23 @@ test('a decrement after a reset starts no window of express-rate-limit', async (
   await store.decrement('k')
   t.is(await store.get('k'), undefined)
 })
+
+test('a throttler honours the hits and blocks that are stored as counters', async (t) => {
+  const ensemble = await world(t, { size: 1 })
+  const zk = await ensemble.join(1, { resume: true })
+  // A batch as 0.9.0 writes it.
+  const commands = [
+    ['add', '["t","busy"]', 2, 10_000, -Number.MAX_SAFE_INTEGER],
+    ['set', '["t","blocked"]', 2 ** 50, HOUR_MS, -Number.MAX_SAFE_INTEGER, 0],
+  ]
+  await zk.create('/hits', '')
+  const batch = JSON.stringify({ format: 1, session: 1, seen: '1_1', commands })
+  await zk.create('/hits/store-batch-', batch, { sequential: true })
+  const store = new ThrottlerStore(zk, '/hits')
+  const hitOf = (key: string): Promise<unknown> => store.increment(key, 10_000, 3, 5000, 't')
+  t.like(await hitOf('blocked'), { totalHits: 4, isBlocked: true, timeToBlockExpire: 3600 })
+  t.like(await hitOf('busy'), { totalHits: 3, isBlocked: false })
+  t.like(await hitOf('busy'), { totalHits: 4, isBlocked: true, timeToBlockExpire: 5 })
+  await ensemble.advance(11_000)
+  t.like(await hitOf('busy'), { totalHits: 1, isBlocked: false })
+})
