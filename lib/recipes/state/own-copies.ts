@@ -3,12 +3,15 @@
  * it reaches no other reader. Copying a result of `validate` costs less than parsing and validating
  * again, and also separates the default values that a schema puts into all of its results.
  */
+import { isDate, isMap, isSet } from '../../app/api/value-kinds.js'
+
 type Fields = Record<string, unknown>
 
 /** Returns a new copy of one value in each call. */
 export type Copier<T> = () => T
 
 const COPYABLE_PROTOTYPES = new Set<unknown>(
+  // oxlint-disable-next-line no-restricted-globals -- reads no clock
   [Array, Date, Map, Set, Buffer].map(({ prototype }) => prototype),
 )
 
@@ -56,7 +59,8 @@ function copyParts<T>(value: T, copies: Map<object, object> | undefined): T {
     if (typeof part !== 'object' || part === null) return part
     if (copies !== undefined && !isCopyable(part)) return part
     if (Buffer.isBuffer(part)) return Buffer.from(part)
-    if (part instanceof Date) return new Date(part)
+    // oxlint-disable-next-line no-restricted-globals -- reads no clock
+    if (isDate(part)) return new Date(part)
     if (copies?.has(part) === true) return copies.get(part)
     const copy = shallowCopyOf(part)
     copies?.set(part, copy)
@@ -70,19 +74,19 @@ function copyParts<T>(value: T, copies: Map<object, object> | undefined): T {
 
 function shallowCopyOf(part: object): object {
   if (Array.isArray(part)) return part.slice()
-  if (part instanceof Map) return new Map(part)
-  return part instanceof Set ? new Set(part) : { ...part }
+  if (isMap(part)) return new Map(part)
+  return isSet(part) ? new Set(part) : { ...part }
 }
 
 function replaceParts(whole: object, replace: (part: unknown) => unknown): void {
   if (Array.isArray(whole)) {
     for (let at = 0; at < whole.length; at++)
       if (typeof whole[at] === 'object') whole[at] = replace(whole[at])
-  } else if (whole instanceof Map || whole instanceof Set) {
+  } else if (isMap(whole) || isSet(whole)) {
     const entries = [...whole.entries()]
     whole.clear()
     for (const [key, part] of entries)
-      if (whole instanceof Map) whole.set(replace(key), replace(part))
+      if (isMap(whole)) whole.set(replace(key), replace(part))
       else whole.add(replace(part))
   } else {
     const fields = whole as Fields
@@ -105,8 +109,8 @@ function isCopyableTree(value: unknown): boolean {
 }
 
 function partsOf(whole: object): unknown[] {
-  if (whole instanceof Map) return [...whole.keys(), ...whole.values()]
-  if (whole instanceof Set) return [...whole]
+  if (isMap(whole)) return [...whole.keys(), ...whole.values()]
+  if (isSet(whole)) return [...whole]
   return Buffer.isBuffer(whole) ? [] : Object.values(whole)
 }
 

@@ -6,10 +6,10 @@
  * The three inputs are `stored` (the stored value), `seen` (what `validate` made of it) and `next`
  * (the function's result). A Date, a Map, a Set and bytes are merged as whole values.
  */
-import { isDeepStrictEqual, types } from 'node:util'
 import { isBytes } from '../../core/base/kind.js'
 import { refusalError } from '../../app/api/refusal.js'
 import { ignore } from '../../app/api/ignored-errors.js'
+import { isDate, isDeepStrictEqual, isMap, isSet } from '../../app/api/value-kinds.js'
 import { copyValue, encodeValue } from '../../app/api/value-text.js'
 
 interface UpdateContext {
@@ -181,7 +181,7 @@ function hides(stored: unknown, seen: unknown): boolean {
       [...seen],
     )
   // A date that `validate` has parsed has all the information of its text.
-  if (types.isDate(seen) && typeof stored === 'string') return seen.toJSON() !== stored
+  if (isDate(seen) && typeof stored === 'string') return seen.toJSON() !== stored
   if (!areAlike(stored, seen)) return !isDeepStrictEqual(stored, seen)
   return Object.entries(stored as Fields).some(([name, value]) =>
     hides(value, (seen as Fields)[name]),
@@ -216,11 +216,11 @@ function areAlike(left: unknown, right: unknown): boolean {
 
 function isFields(value: unknown): value is Fields {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return false
-  return !isBytes(value) && !types.isDate(value) && !isCollection(value)
+  return !isBytes(value) && !isDate(value) && !isCollection(value)
 }
 
 function isCollection(value: unknown): value is Iterable<unknown> {
-  return types.isMap(value) || types.isSet(value)
+  return isMap(value) || isSet(value)
 }
 
 /** Returns `undefined` for a value that cannot be stored. */

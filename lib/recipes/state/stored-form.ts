@@ -4,8 +4,9 @@
  * that has the fields that the schema strips, which may be secrets, and lacks the defaults, which
  * may be random. So this file looks for a form between the two that gives readers the same result.
  */
-import { isDeepStrictEqual } from 'node:util'
+import { isBytes } from '../../core/base/kind.js'
 import { badArguments } from '../../app/api/arguments.js'
+import { isDate, isDeepStrictEqual, isMap, isSet } from '../../app/api/value-kinds.js'
 import { copyValue } from '../../app/api/value-text.js'
 import { isPlainObject, ownCopy } from './own-copies.js'
 
@@ -58,10 +59,9 @@ function inShapeOf(output: unknown, input: unknown): unknown {
     return output.length === input.length
       ? output.map((item, at) => inShapeOf(item, input[at]))
       : output
-  if (output instanceof Map && input instanceof Map)
+  if (isMap(output) && isMap(input))
     return new Map(inShapeOf([...output], [...input]) as [unknown, unknown][])
-  if (output instanceof Set && input instanceof Set)
-    return new Set(inShapeOf([...output], [...input]) as unknown[])
+  if (isSet(output) && isSet(input)) return new Set(inShapeOf([...output], [...input]) as unknown[])
   // An object that the schema has converted may have unread fields too.
   return hasFields(input) ? output : input
 }
@@ -104,12 +104,12 @@ function dataOf(result: unknown): unknown {
   const visit = (part: unknown, depth: number): unknown => {
     isOpaque ||= depth > DEPTH_MAX || typeof part === 'function' || typeof part === 'symbol'
     if (isOpaque || typeof part !== 'object' || part === null) return part
-    if (part instanceof Date || part instanceof Uint8Array) return part
+    if (isDate(part) || isBytes(part)) return part
     const inner = (each: unknown): unknown => visit(each, depth + 1)
     if (Array.isArray(part)) return part.map(inner)
     if (isPlainObject(part)) return mapFields(part, inner)
-    if (part instanceof Map) return new Map(inner([...part]) as [unknown, unknown][])
-    if (part instanceof Set) return new Set(inner([...part]) as unknown[])
+    if (isMap(part)) return new Map(inner([...part]) as [unknown, unknown][])
+    if (isSet(part)) return new Set(inner([...part]) as unknown[])
     if ('toJSON' in part && typeof part.toJSON === 'function') return inner(part.toJSON())
     isOpaque = true
     return part

@@ -86,7 +86,7 @@ inBoth(
     const validate = (value: unknown): Cart => ({ items: (value as Cart).items })
     const store = one.store('s', { validate: schema(validate) })
     await two.store('s').set('k', { ...cart(), newer: true })
-    await store.update('k', (value) => (value!.items.push('milk'), value))
+    await store.update('k', (value) => (value!.items.push('milk'), value!))
     t.deepEqual(await two.store('s').get('k'), { items: ['tea', 'milk'], newer: true })
     await two.store('s').set('k', null)
     t.deepEqual([await store.get('k'), await store.has('k'), errors.length], [undefined, false, 1])

@@ -225,7 +225,7 @@ inBoth(test, 'a write behind an update precedes later requests', async (t, { one
   const store = one.store<number>('s')
   await store.set('k', 0)
   for (const [n, request] of [() => one.zk.create('/done'), () => one.zk.close()].entries()) {
-    void store.update('k', (value) => value)
+    void store.update('k', (value) => value!)
     void store.add('k')
     await request()
     t.is(await two.store('s').get('k'), n + 1)

@@ -20,7 +20,7 @@ inBoth(test, 'a schema converts a value once, for each reader', async (t, { one,
   ]
   await Promise.all([price.set(2), prices.set('k', 2)])
   t.is(await codeOf(price.update((same) => same)), 'BAD_ARGUMENTS')
-  t.is(await codeOf(prices.update('k', (same) => same)), 'BAD_ARGUMENTS')
+  t.is(await codeOf(prices.update('k', (same) => same!)), 'BAD_ARGUMENTS')
   t.is(await codeOf(prices.update('absent', () => 5)), 'BAD_ARGUMENTS')
   const free = await one.settings('free', { ...cents, initial: 0 })
   t.is(await codeOf(free.update((euros) => euros + 5)), 'BAD_ARGUMENTS')
@@ -58,7 +58,7 @@ test('the boolean result of a function is a verdict, also on a boolean', async (
 test('a function accepts a value only with true, and never replaces it', async (t) => {
   const { one } = await services(t, 'replicas')
   for (const result of [undefined, null, 0, '', 'secret', 1, { success: false }]) {
-    const options = { validate: () => result as boolean }
+    const options = { validate: () => result as unknown as boolean }
     const message = /^'validate' has returned (?!.*secret).*must return true/
     for (const write of [
       () => one.store('s', options).set('k', 1),
