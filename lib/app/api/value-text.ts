@@ -207,6 +207,7 @@ class Copier {
     }
     // The name tells a subclass apart, in any realm.
     const name: unknown = value.constructor?.name
+    // oxlint-disable-next-line no-restricted-globals -- copies a date, and reads no clock
     if (name === 'Date' && types.isDate(value)) return new Date(value.getTime())
     if (name === 'Set' && types.isSet(value)) {
       this.#count(value.size)

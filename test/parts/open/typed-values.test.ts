@@ -57,10 +57,10 @@ const ROUND_TRIPS: Record<string, RoundTrip> = {
   async 'a result'(one, two, name, value) {
     await one.queue(name).put(0, { id: 'a' })
     const worker = one.queue(name).work(() => value, KEEP)
-    return two
-      .queue(name)
-      .result('a')
-      .finally(() => worker.stop())
+    const result = two.queue(name).result('a')
+    await Promise.allSettled([result])
+    await worker.stop()
+    return result
   },
   async progress(one, two, name, value) {
     await one.queue(name).put(0, { id: 'a', attempts: 1 })
@@ -89,7 +89,9 @@ const ROUND_TRIPS: Record<string, RoundTrip> = {
     const message = new Promise((resolve) => (deliver = resolve))
     const subscription = await two.topic(name).subscribe(deliver!).ready()
     await one.topic(name).publish(value)
-    return message.finally(() => subscription.stop())
+    await message
+    await subscription.stop()
+    return message
   },
   async 'a Config'(one, two, name, value) {
     await new Config(one.zk, `/${name}`, { validate: asIs }).set(value)
