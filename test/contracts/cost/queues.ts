@@ -87,9 +87,7 @@ export async function queue(bench: Bench): Promise<void> {
       await row('put', 'with a delay', () => put({ ...LAST, delay: HOUR_MS }))
       await row('put', 'with a busy key', () => put({ ...LAST, key: 'one key' }))
       for (const state of [...STATES, 'absent']) {
-        // A job that was in the queue before has another priority.
-        const isNew = state === 'dead' || state === 'absent'
-        const replace = { ...(isNew && LAST), replace: true }
+        const replace = { ...LAST, replace: true }
         await row('put', `${state} id`, () => put({ ...LAST, id: idIn(state) }))
         await row('put', `replace ${state} id`, () => put({ ...replace, id: idIn(state) }))
         await row('get', `${state} id`, async () => {

@@ -11,7 +11,7 @@ import {
 } from '../../../lib/recipes/index.js'
 import type { Leadership, Membership, SingletonRun } from '../../../lib/recipes/index.js'
 import type { Ensemble } from '../../../lib/testing/index.js'
-import { codeOf, namesIn, reasonOf, scene, watchesOf } from './support.js'
+import { codeOf, reasonOf, scene, watchesOf } from './support.js'
 
 /** More than twice the timeout of a session. */
 const PAUSE_MS = 9000
