@@ -305,6 +305,7 @@ export class Shared<S extends Coordinator = Coordinator> {
    * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid.
    * @throws A `TimeoutError` if the ensemble is unavailable for the `timeout` of `open` during the
    *   wait, or the signal's reason.
+   * @throws ZooKeeperError `LOCK_LOST` when `run` has returned, if the lock was lost meanwhile.
    * @example
    * ```ts
    * import { open } from 'vivarium'

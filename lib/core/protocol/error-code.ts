@@ -168,6 +168,11 @@ export const ERRNO = {
   JOB_CANCELLED: -932,
   /** A job has no stored result: it is unknown, cancelled or cleared, or its result is not kept. */
   NO_RESULT: -933,
+  /**
+   * A lock was lost while its function ran, so another holder may have run at the same time. What
+   * the function has done is not undone. `cause` has the reason.
+   */
+  LOCK_LOST: -934,
 } as const
 
 /**

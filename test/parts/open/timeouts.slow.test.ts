@@ -101,7 +101,7 @@ inBoth(
     await world.advance(20_000)
     t.true((await granted) - start > 19_000)
     await first
-    const second = one.lock('l', hold(40_000))
+    const second = reasonOf(one.lock('l', hold(40_000)))
     await world.advance(100)
     const waiting = reasonOf(two.lock('l', () => t.fail()))
     await world.advance(20_000)
@@ -111,7 +111,7 @@ inBoth(
     await world.advance(20_000)
     t.like(await waiting, { name: 'TimeoutError' })
     t.true((await endedAt) - cutAt < 3 * TIMEOUT_MS)
-    await second
+    t.like(await second, { code: 'LOCK_LOST' })
   },
 )
 

@@ -81,7 +81,7 @@ test.serial(
     const { world, sessions } = await scene(t)
     const [zk, other] = sessions
     const reports = reportsOf(t)
-    const running = new Lock(zk, '/lock').with(({ lost }) => aborted(lost))
+    const running = codeOf(new Lock(zk, '/lock').with(({ lost }) => aborted(lost)))
     await world.advance(100)
     t.false(await zk.drain({ timeout: 3000 }))
     await running
@@ -164,7 +164,7 @@ test.serial(
 )
 
 test.serial(
-  'an expiry causes a warning for an endless call that nobody listens to, and for a lost `with`',
+  'an expiry causes a warning for an endless call that nobody listens to, and rejects `with`',
   async (t) => {
     const { world, sessions } = await scene(t)
     const [zk, other] = sessions
@@ -172,12 +172,12 @@ test.serial(
     void singleton(zk, 'dropped', aborted)
     void singleton(other, 'closed', aborted)
     const awaited = codeOf(singleton(zk, 'awaited', aborted))
-    const running = new Lock(zk, '/lock').with(({ lost }) => aborted(lost))
+    const running = codeOf(new Lock(zk, '/lock').with(({ lost }) => aborted(lost)))
     await world.advance(100)
     await world.expire(zk)
     await Promise.all([awaited, running, other.close()])
-    const [lock, job, ...others] = await reports()
-    t.regex(String(lock), /the lock \/lock was lost while its function ran/)
+    const [job, ...others] = await reports()
+    t.is(await running, 'LOCK_LOST')
     t.regex(String(job), /the singleton "dropped" has ended: .*resume: true/)
     t.deepEqual(others, [])
   },

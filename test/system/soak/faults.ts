@@ -8,7 +8,7 @@ import type { Failure } from './load.js'
 /** A killed process takes its connections with it. */
 const BROKEN = ['ECONNRESET', 'EPIPE']
 /** A write may be lost with its session. A request that only waits through a pause must succeed. */
-const EXPIRED = ['OUTCOME_UNKNOWN']
+const EXPIRED = ['OUTCOME_UNKNOWN', 'LOCK_LOST']
 
 /**
  * The time from a fault's first signal until its processes continue or have ended. Recovery is not

@@ -152,20 +152,19 @@ test('`tryAcquire` of a full semaphore writes nothing, and still checks the numb
   }
 })
 
-test.serial(
-  'a function that loses its lock gets a warning with the cause, except after a close',
-  async (t) => {
-    const warnings = warningsLike(t, /^the lock \/slipping was lost/)
-    const { zk } = await oneVoter(t)
-    const lock = new SimpleLock(zk, '/slipping')
-    await lock.with((handle) => handle.release())
-    await lock.with(() => zk.delete('/slipping'))
-    await lock.with(() => zk.close())
-    t.deepEqual(await warnings(), [
-      'the lock /slipping was lost while its function ran: /slipping is not held any more: the znode was deleted',
-    ])
-  },
-)
+test('`with` rejects if its lock was lost while the function ran, but not after a release', async (t) => {
+  const { zk } = await oneVoter(t)
+  const lock = new SimpleLock(zk, '/slipping')
+  await lock.with((handle) => handle.release())
+  const deleted = await t.throwsAsync(lock.with(() => zk.delete('/slipping')))
+  t.like(deleted, { code: 'LOCK_LOST', cause: { code: 'NO_NODE' } })
+  const failing = lock.with(() =>
+    zk.delete('/slipping').then(() => Promise.reject(new Error('own'))),
+  )
+  await t.throwsAsync(failing, { message: 'own' })
+  const closed = await t.throwsAsync(lock.with(() => zk.close()))
+  t.like(closed, { code: 'LOCK_LOST', cause: { code: 'SESSION_CLOSED' } })
+})
 
 test.serial(
   'a wait gets a warning only if earlier holders of its thread keep all permits for a minute',

@@ -161,6 +161,15 @@ export class User<Kind extends Coordinator = Session> {
     }
   }
 
+  /** Awaits a call of `with`, whose lock a fault may take away. */
+  async unlessLost(locking: Promise<unknown>): Promise<void> {
+    try {
+      await locking
+    } catch (error) {
+      if (codeOf(error) !== 'LOCK_LOST') throw error
+    }
+  }
+
   /** True if the session has ended or is being closed. */
   get isOver(): boolean {
     return !this.session.alive && this.session.endReason !== undefined

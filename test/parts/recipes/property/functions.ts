@@ -140,7 +140,7 @@ export const functionsProperty: Property<Coordinator> = {
         const ending = new AbortController()
         const work: Work = (name, owner, permits) => functions.run(user, name, owner, permits)
         const repeat = async (use: Use): Promise<void> => {
-          while (user.goesOn()) await use(user.session, work, ending.signal)
+          while (user.goesOn()) await user.unlessLost(use(user.session, work, ending.signal))
         }
         const ended = Promise.allSettled(USES.map(repeat))
         const queue = new Queue(user.session, '/queue')

@@ -147,7 +147,7 @@ async function useOnce(user: User, lock: Lockable, role: Role, holders: Holders)
     const handle = await lock.tryAcquire()
     if (handle !== undefined) await hold(handle)
   } else if (kind === 1) {
-    await lock.with(hold)
+    await user.unlessLost(lock.with(hold))
   } else if (kind === 2) {
     await holdOrGiveUp(user, lock, hold)
   } else {
@@ -404,7 +404,7 @@ const lockPerKey: Property = {
         while (user.goesOn()) {
           const from = Math.max(all.length - 3, 0)
           const keys = Array.from({ length: 5 }, () => from + user.dice.integer(8))
-          await Promise.all(keys.map((key) => useKey(user, key)))
+          await Promise.all(keys.map((key) => user.unlessLost(useKey(user, key))))
           await user.sleep(100 * user.dice.integer(6))
         }
       },

@@ -24,7 +24,8 @@ function now(): number {
 async function repeat(step: () => Promise<void>): Promise<void> {
   while (!zk.draining) {
     await step().catch((error: unknown) => {
-      if (!zk.draining) tell({ kind: 'failure', error: String(error) })
+      const isLostLock = (error as { code?: unknown }).code === 'LOCK_LOST'
+      if (!zk.draining && !isLostLock) tell({ kind: 'failure', error: String(error) })
     })
     await delay(REST_MS)
   }
