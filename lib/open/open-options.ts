@@ -98,8 +98,9 @@ export interface OpenOptions
   readonly timeout?: number | undefined
   /**
    * Receives each error of background work: of jobs, schedules, singletons, shards and listeners,
-   * and invalid stored values. `context` has the `kind` and the `name` of the source. The kind
-   * `session` reports an outage that has lasted for `timeout`, or a failed replica.
+   * and invalid stored values. It also gets the error of a write that nobody awaits, if a timeout
+   * or the end of the session has ended it. `context` has the `kind` and the `name` of the source.
+   * The kind `session` reports an outage that has lasted for `timeout`, or a failed replica.
    *
    * After `REPLICA_FAILED` all calls reject until the process restarts. So exit in that case,
    * unless a liveness probe restarts it.

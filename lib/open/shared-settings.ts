@@ -213,7 +213,7 @@ export class SharedSettings<T = unknown, Input = T> {
     const input: unknown = value
     if (input === Config.shownValue(config)?.value || input === initial.value)
       checkWriteBack(this.path, value, SharedSettings.prototype, 'set')
-    return service.callWithSignal(this.path, options, async (signal) => {
+    const writing = service.callWithSignal(this.path, options, async (signal) => {
       const checked = new Checked(value, check, this.#parts.bytesMax)
       const [{ session }, parent] = [service, parentOf(this.path)]
       // Without the parent, the write would be repeated behind later requests of the session.
@@ -223,6 +223,7 @@ export class SharedSettings<T = unknown, Input = T> {
           .catch(ignoring('create the parent of settings', 'NODE_EXISTS', INTERRUPTED, signal))
       await config.set(checked, { signal })
     })
+    return service.reportIfDropped(this.#parts.context, options, writing)
   }
 
   /**
@@ -260,7 +261,7 @@ export class SharedSettings<T = unknown, Input = T> {
       clone === true
         ? change
         : allowingChanges(change, SharedSettings.prototype, 'update', options?.signal)
-    return service.call(this.path, options, async (effective) => {
+    return service.write(this.#parts.context, this.path, options, async (effective) => {
       checkTimeoutOptions(effective)
       checkFunction('the first argument of update', change)
       const [timed, limits] = service.limitChange(changeValue, effective)

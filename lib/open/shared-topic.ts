@@ -75,7 +75,7 @@ export class SharedTopic<T = unknown, Input = T> {
    * ```
    */
   publish(value: Input, options?: TimeoutOptions): Promise<void> {
-    return this.#service.call(this.path, options, (given) => {
+    return this.#service.write({ kind: 'topic', name: this.#name }, this.path, options, (given) => {
       this.#check?.(fromLine(toLine(value)))
       return this.#topic.publish(value, given)
     })

@@ -553,12 +553,14 @@ export class Shared<S extends Coordinator = Coordinator> {
 
   /**
    * Closes the session without waiting for running jobs. Their signals are aborted, and other
-   * processes take over the locks, jobs and shards of this one. Stored data stays. Later calls
-   * reject with ZooKeeperError `SESSION_CLOSED`.
+   * processes take over the locks, jobs and shards of this one. Writes that were called before are
+   * finished first, awaited or not. Stored data stays. Once the session is closed, calls reject
+   * with ZooKeeperError `SESSION_CLOSED`.
    *
    * An interrupted job of a queue runs again. To let jobs finish, use {@link Shared.drain}.
    *
-   * @param options `timeout` is the time in ms to wait for the ensemble, 2,000 by default.
+   * @param options `timeout` is the time in ms to wait for the ensemble, 2,000 by default. Earlier
+   *   writes get up to half of it.
    * @example
    * ```ts
    * import { open } from 'vivarium'

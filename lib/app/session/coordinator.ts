@@ -238,8 +238,8 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
    * undecided then reject with `OUTCOME_UNKNOWN`. `close` itself rejects only for invalid options.
    * Every call returns the same promise.
    *
-   * Running jobs of recipes are not awaited. For a graceful shutdown, use
-   * {@link Coordinator.drain}.
+   * Writes of recipes that were called before are finished first, but running jobs are not awaited.
+   * For a graceful shutdown, use {@link Coordinator.drain}.
    */
   close(options?: CloseOptions): Promise<void> {
     const target = this.#target

@@ -401,7 +401,7 @@ class CounterCalls {
   constructor(session: Coordinator, path: string) {
     const stops = [
       perPath(session, CounterCalls).set(path, this),
-      session.jobs.begin({ name: `a write to ${path}`, isPipeline: true }),
+      session.jobs.begin({ name: `a write to ${path}`, isPipeline: true, isWrite: true }),
     ]
     microtask(() => void this.#run(stops))
   }

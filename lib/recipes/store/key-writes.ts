@@ -176,6 +176,7 @@ export class KeyWrites {
       name: `a write to ${path}`,
       onClose: this.#sendAll,
       isPipeline: true,
+      isWrite: true,
     })
     const isEmpty = this.#waiting.length === 0
     microtask(() => void this.#run(isEmpty).then(endJob))

@@ -48,6 +48,7 @@ export class UpdateOrder {
       name: `a write to ${path}`,
       onClose: this.#startAll,
       isPipeline: true,
+      isWrite: true,
     })
     this.#onIdle = () => {
       forget()

@@ -96,7 +96,11 @@ class Publisher {
     this.#stops = [
       ...(this.#subscribers === undefined ? [] : [this.#subscribers.use()]),
       perPath(session, Publisher).set(path, this),
-      session.jobs.begin({ name: `a message to ${parentOf(path)}`, isPipeline: true }),
+      session.jobs.begin({
+        name: `a message to ${parentOf(path)}`,
+        isPipeline: true,
+        isWrite: true,
+      }),
     ]
   }
 

@@ -12,6 +12,8 @@ export interface Job {
   readonly name: string
   /** True if later writes join this job, so that it does not end while they keep coming. */
   readonly isPipeline?: boolean | undefined
+  /** True if this job carries writes that were called, so that `close` waits for it too. */
+  readonly isWrite?: boolean | undefined
   /** True if this job also exists while it only waits for work, until a drain begins. */
   readonly isStandby?: boolean | undefined
   /** True if this job lasts until the program stops it, like a queue's consumer or a schedule. */
@@ -116,11 +118,12 @@ export class Jobs {
   }
 
   /** @returns The function to call when the job has ended. Idempotent. */
-  begin({ name, isPipeline, isStandby, isPermanent, onDrain, onClose }: Job): () => void {
+  begin({ name, isPipeline, isWrite, isStandby, isPermanent, onDrain, onClose }: Job): () => void {
     // The parent may call a callback too, so each is wrapped to run only once.
     const job = {
       name,
       isPipeline,
+      isWrite,
       isStandby,
       isPermanent,
       onDrain: once(onDrain),
@@ -194,8 +197,17 @@ export class Jobs {
 
   /** Resolves when the jobs that are running now have ended, except for pipelines. */
   currentEnded(): Promise<void> {
-    const left = new Set([...this.#running].filter(({ isPipeline }) => isPipeline !== true))
-    if (left.size === 0) return Promise.resolve()
+    return this.#ended(({ isPipeline }) => isPipeline !== true) ?? Promise.resolve()
+  }
+
+  /** Resolves when the writes that are running now have ended; `undefined` if there are none. */
+  writesEnded(): Promise<void> | undefined {
+    return this.#ended(({ isWrite }) => isWrite === true)
+  }
+
+  #ended(isAwaited: (job: Job) => boolean): Promise<void> | undefined {
+    const left = new Set([...this.#running].filter(isAwaited))
+    if (left.size === 0) return undefined
     return new Promise((resolve) => {
       const onEnd = (job: Job): void => {
         if (!left.delete(job) || left.size > 0) return

@@ -25,6 +25,8 @@ import type { SessionHost } from './session-host.js'
 
 /** The time that `close` waits for the ensemble by default. */
 export const CLOSE_TIMEOUT_MS = 2000
+/** The part of that time that earlier writes get. The rest is for the end of the session. */
+const WRITES_SHARE = 0.5
 /** The longest delay of a timer. */
 export const TIMEOUT_MS_MAX: number = 2 ** 31 - 1
 
@@ -32,7 +34,8 @@ export const TIMEOUT_MS_MAX: number = 2 ** 31 - 1
 export interface CloseOptions {
   /**
    * How long to wait for the ensemble to end the session, in ms, from 0 to 2³¹−1. After that,
-   * `close` resolves anyway, and undecided writes reject with `OUTCOME_UNKNOWN`.
+   * `close` resolves anyway, and undecided writes reject with `OUTCOME_UNKNOWN`. The writes of
+   * recipes that were called before get up to half of this time to finish.
    *
    * @default 2000
    */
@@ -154,9 +157,29 @@ export class SessionChain {
   }
 
   /**
-   * Ends the newest session. All earlier sessions of the chain have already expired. Idempotent.
+   * Ends the newest session, after the writes that were called. All earlier sessions of the chain
+   * have already expired. Idempotent.
    */
-  async close(target: SessionTarget, timeoutMs: number): Promise<void> {
+  close(target: SessionTarget, timeoutMs: number): Promise<void> {
+    const { state } = this.#newest.core
+    const canWrite = timeoutMs > 0 && (state === 'connected' || state === 'suspended')
+    const writes = canWrite ? this.jobs.writesEnded() : undefined
+    if (writes === undefined) return this.#closeNow(target, timeoutMs)
+    const { clock } = this.#host
+    const startedAt = clock.mono()
+    const writesMs = Math.ceil(timeoutMs * WRITES_SHARE)
+    return new Promise<void>((resolve) => {
+      const timer = clock.setTimer(writesMs, resolve)
+      void writes.then(() => {
+        clock.clearTimer(timer)
+        resolve()
+      })
+    }).then(() =>
+      this.#closeNow(target, timeoutMs - Math.min(Math.floor(clock.mono() - startedAt), writesMs)),
+    )
+  }
+
+  async #closeNow(target: SessionTarget, timeoutMs: number): Promise<void> {
     this.jobs.close()
     this.#opening?.rejectQuietly(refusalError(CLOSED))
     // The session's `close` and `onClose` run concurrently, so that each has the whole timeout.

@@ -185,6 +185,7 @@ class PutPipeline {
     const endJob = this.#session.jobs.begin({
       name: `a put into ${this.#folderOf(item)}`,
       isPipeline: true,
+      isWrite: true,
     })
     return () => {
       const lingers = this.#keepAlive !== undefined && this.#session.endReason === undefined
