@@ -354,8 +354,6 @@ export async function serve(
   const gateway = await serveReplica(replica, { ...options, sharePort: options?.sharePort ?? true })
   const closeAtEnd = (): void => {
     if (session.endReason === undefined) return
-    // A remaining `state` listener would count as the program's own handler of a failed replica.
-    // The process would then exit with code 0 (app/join/unhandled-failure.ts).
     session.off('state', closeAtEnd)
     void gateway.close()
   }

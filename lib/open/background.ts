@@ -51,7 +51,7 @@ export function inBackground(service: OpenService, context: ErrorContext, work: 
   const running = retryWithBackoff(service, context, stopping.signal, work)
   void running.then(() => {
     log.debug('%s %s: background work has ended', context.kind, context.name)
-    if (stopping.signal.aborted || service.session.state !== 'failed') jobs.unawaitedWork -= 1
+    jobs.unawaitedWork -= 1
   })
   const stop = async (): Promise<void> => {
     log.debug('%s %s: stop() waits for the running work', context.kind, context.name)

@@ -109,10 +109,6 @@ export class Listeners<Events extends Record<keyof Events, Listener>> {
     return (this.#of(name)?.inOrder.size ?? 0) > 0
   }
 
-  hasOnce(name: keyof Events & string): boolean {
-    return [...(this.#of(name)?.inOrder ?? [])].some(({ once }) => once)
-  }
-
   clear(): void {
     this.#events.clear()
   }

@@ -16,14 +16,14 @@ import { warningsOf } from '../recipes/fake-session.js'
 test('a listener that was added twice is removed one registration at a time, the latest first', (t) => {
   const listeners = new Listeners<{ e: () => void }>(['e'])
   const listener = (): void => undefined
-  const state = () => [listeners.has('e'), listeners.hasOnce('e')]
-  t.deepEqual([state(), listeners.runInContextOf('e', () => 1)], [[false, false], 1])
+  const state = () => listeners.has('e')
+  t.deepEqual([state(), listeners.runInContextOf('e', () => 1)], [false, 1])
   for (const once of [false, true]) listeners.add('e', listener, once)
-  t.deepEqual(state(), [true, true])
+  t.true(state())
   listeners.remove('e', listener)
-  t.deepEqual(state(), [true, false])
+  t.deepEqual([listeners.emit('e'), state()], [true, true])
   listeners.remove('e', listener)
-  t.deepEqual([state(), listeners.emit('e')], [[false, false], false])
+  t.deepEqual([state(), listeners.emit('e')], [false, false])
 })
 
 test('a light signal keeps its first reason, and calls no listener that was removed', (t) => {

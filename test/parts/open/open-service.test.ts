@@ -195,10 +195,6 @@ test('the default onError names the source, the item and the first frame', (t) =
     'an error in the queue "q": bad',
     'late',
   ])
-  t.false(session.emit('state', 'failed'), 'only an onError handles a failed replica')
-  const handled = new Scene()
-  handled.enter('failed')
-  t.true(handled.session.emit('state', 'failed'))
 })
 
 test('the backoff of failed work doubles up to 30 s, and restarts after a run that long', async (t) => {

@@ -7,34 +7,22 @@ import { Child, programPath, temporaryDirectory } from '../../support.js'
 
 const PROGRAM = programPath('system/process/mistakes-program.js')
 
-for (const way of ['open', 'onChange', 'join']) {
-  test.serial(
-    `a worker that ignores the failure of its replica ends with 1 (${way})`,
-    async (t) => {
-      const { code, stderr } = await Child.start(t, PROGRAM, [temporaryDirectory(t), way]).end()
-      t.is(code, 1)
-      t.regex(stderr, /this process ends with code 1: .*the thread of the replica/)
-    },
-  )
+for (const way of ['open', 'onChange', 'join', 'catch', 'stopped', 'onError', 'listener', 'once']) {
+  test.serial(`a worker whose replica has failed ends with 1 (${way})`, async (t) => {
+    const { code, stderr } = await Child.start(t, PROGRAM, [temporaryDirectory(t), way]).end()
+    t.is(code, 1)
+    t.regex(stderr, /this process ends with code 1: .*the thread of the replica/)
+  })
 }
 
-for (const way of [
-  'catch',
-  'stopped',
-  'onError',
-  'listener',
-  'once',
-  'close',
-  'closeReplica',
-  'exitCode',
-  'drain',
-  'again',
-]) {
-  test.serial(`a worker that handles the failure keeps its exit code (${way})`, async (t) => {
-    const { code, stderr } = await Child.start(t, PROGRAM, [temporaryDirectory(t), way]).end()
-    t.is(code, 0, stderr)
-    t.is(stderr.includes('this process ends after a failure'), way === 'catch' || way === 'stopped')
-  })
+for (const way of ['close', 'closeReplica', 'exitCode', 'drain', 'again']) {
+  test.serial(
+    `a worker that chooses its end after a failure keeps its exit code (${way})`,
+    async (t) => {
+      const { code, stderr } = await Child.start(t, PROGRAM, [temporaryDirectory(t), way]).end()
+      t.is(code, 0, stderr)
+    },
+  )
 }
 
 test.serial('a ~ in a path gets one warning, and stays the name of a folder', async (t) => {

@@ -35,11 +35,7 @@ interface Shutdown {
 }
 
 export class Jobs {
-  /**
-   * Counts background work, such as a queue's worker, that the program has not stopped and cannot
-   * await. If the replica fails while there is such work and nothing handles the failure, the
-   * process exits with code 1 (app/join/unhandled-failure.ts).
-   */
+  /** Counts background work, such as a queue's worker, that the program cannot await. */
   unawaitedWork = 0
   /**
    * Keeps the session object for a shutdown (open-sessions.ts), even if the program has dropped it.
