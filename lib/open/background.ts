@@ -20,6 +20,8 @@ const log = new Log('open')
  */
 const DELAY_MS = 1000
 const DELAY_MS_MAX = 30_000
+/** If this many events wait for a slow listener, they are merged. */
+const BACKLOG_MAX = 10_000
 
 /**
  * The handle of background work in this process: a worker, a schedule, a singleton, shards or a
@@ -117,16 +119,18 @@ function listenerJob({ kind, name }: ErrorContext): Job {
 }
 
 /**
- * Calls `listener` for each event, even while earlier calls are still running. `stop` waits for all
- * calls.
+ * Calls `listener` for each event, in order. If it returns a promise, later events wait for that.
+ * `stop` waits for the running call, and drops the waiting events.
  *
  * @param listen Passes events to `emit` until its signal is aborted.
+ * @param merge Shortens a long backlog to events that lead to the same state.
  */
 export function listening<T>(
   service: OpenService,
   context: ErrorContext,
   listener: (event: T) => unknown,
   listen: (emit: (event: T) => void, signal: AbortSignal) => Promise<unknown>,
+  merge: (events: T[]) => T[],
 ): Running {
   checkFunction('a listener', listener)
   const job = listenerJob(context)
@@ -144,21 +148,44 @@ export function listening<T>(
     })
     calls.add(tracked)
   }
-  const emit = (event: T): void => {
-    if (!isListening(service, own)) return
+  // The waiting events are those from `next` on.
+  let backlog: T[] = []
+  let next = 0
+  let mergeAt = BACKLOG_MAX
+  let isBusy = false
+  const call = (event: T, signal: AbortSignal): void => {
+    if (signal.aborted || !isListening(service, own)) return
     if (tick === undefined) {
       tick = Promise.resolve().then(() => (tick = undefined))
       track(tick)
     }
     try {
       const result = listener(event)
-      if (isPromise(result)) track(service.guard(context, () => result))
+      if (!isPromise(result)) return
+      isBusy = true
+      track(service.guard(context, () => result).then(() => catchUp(signal)))
     } catch (error) {
       service.report(error, context)
     }
   }
+  const catchUp = (signal: AbortSignal): void => {
+    isBusy = false
+    while (!isBusy && next < backlog.length) call(backlog[next++] as T, signal)
+    if (next < backlog.length) return
+    backlog = []
+    next = 0
+    mergeAt = BACKLOG_MAX
+  }
+  const emit = (event: T, signal: AbortSignal): void => {
+    if (!isBusy) return call(event, signal)
+    if (backlog.push(event) < mergeAt) return
+    backlog = backlog.slice(next)
+    next = 0
+    if (backlog.length >= BACKLOG_MAX) backlog = merge(backlog)
+    mergeAt = Math.max(BACKLOG_MAX, 2 * backlog.length)
+  }
   return inBackground(service, context, async (signal) => {
-    await listen(emit, signal)
+    await listen((event) => emit(event, signal), signal)
     await Promise.all(calls)
   })
 }

@@ -292,15 +292,15 @@ export class SharedSettings<T = unknown, Input = T> {
    * it, and with `initial` if the znode is deleted. It is not called with the current value, so
    * read `value` for that.
    *
-   * Calls of an asynchronous listener may overlap, and its errors go to the option `onError` of
-   * `open`.
+   * If the listener returns a promise, the next call waits for it. A listener that has fallen far
+   * behind skips to the newest value. Its errors go to the option `onError` of `open`.
    *
    * @returns The handle that removes the listener.
    * @throws TypeError (`BAD_ARGUMENTS`) if `listener` is not a function.
    */
   onChange(listener: (value: T) => unknown): Running {
     const { service, context, config } = this.#parts
-    return listening(service, context, listener, (emit, signal) => {
+    const listen = (emit: (value: T) => void, signal: AbortSignal): Promise<unknown> => {
       // The listeners refer to this object, so that it is not collected.
       const onChange = (checked: Checked<T>): void => emit(this.#valueOf(checked))
       const onInvalid = (error: unknown): void => {
@@ -308,7 +308,8 @@ export class SharedSettings<T = unknown, Input = T> {
       }
       config.on('change', onChange).on('invalid', onInvalid)
       return untilAborted(signal, () => config.off('change', onChange).off('invalid', onInvalid))
-    })
+    }
+    return listening(service, context, listener, listen, (values) => values.slice(-1))
   }
 
   #valueOf(checked: Checked<T>): T {
