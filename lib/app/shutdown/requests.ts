@@ -74,7 +74,7 @@ export class Requests {
   readonly #newSessions = new Set<Http2Session>()
   /** The servers that have stopped listening, and still have connections. */
   readonly #closing = new Set<Server>()
-  /** Set with the option `closeSockets`. */
+  /** Set with the option `closesSockets`. */
   readonly #sockets: Sockets | undefined
   /** The pending promise of `idle`. */
   #idle: Deferred<void> | undefined

@@ -12,6 +12,7 @@ const LISTENERS_MS = 250
 export class Sockets {
   readonly #open = new Map<Socket, Server>()
   readonly #stops: (() => unknown)[] = []
+  #pruneAtSize = 0
 
   /** @param named These may also be handed connections, as with sticky sessions. */
   constructor(named: Iterable<Server>) {
@@ -31,7 +32,7 @@ export class Sockets {
   /** Destroys the connections of the chosen servers, and gives their listeners time to run. */
   async destroy(isChosen: (server: Server) => boolean): Promise<void> {
     const closings = [...this.#open]
-      .filter(([socket, server]) => !socket.destroyed && isChosen(server))
+      .filter(([socket, server]) => !socket.destroyed && !socket.pending && isChosen(server))
       .map(([socket]) => new Promise((resolve) => socket.once('close', resolve).destroy()))
     if (closings.length === 0) return
     await Promise.all(closings)
@@ -43,7 +44,14 @@ export class Sockets {
   }
 
   #add(socket: Socket, server: Server): void {
+    if (this.#open.size >= this.#pruneAtSize) this.#prune()
     if (!this.#open.has(socket)) socket.once('close', () => this.#open.delete(socket))
     this.#open.set(socket, server)
+  }
+
+  /** A socket that was sent to another process is no longer connected, but emits no `close`. */
+  #prune(): void {
+    for (const socket of this.#open.keys()) if (socket.pending) this.#open.delete(socket)
+    this.#pruneAtSize = 2 * this.#open.size
   }
 }

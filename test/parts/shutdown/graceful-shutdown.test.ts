@@ -102,7 +102,11 @@ for (const kind of ['unused', 'half-sent', 'earlier'])
     const [fake, server] = [new FakeProcess(t), fakeServer()]
     if (kind === 'earlier') accept(server)
     const shutDown = gracefulShutdown(sessionWith(), { server, cleanup: () => after(6700) })
-    if (kind !== 'earlier') accept(server, { bytesRead: kind === 'unused' ? 0 : 1 })
+    if (kind !== 'earlier') {
+      const socket = accept(server, { bytesRead: kind === 'unused' ? 0 : 1 })
+      // Node closes every connection that was not upgraded.
+      Object.assign(server, { closeAllConnections: () => socket.destroy() })
+    }
     shutDown()
     t.is(await fake.msUntil(() => fake.exits.length), 8700)
     t.deepEqual(fake.warnings, [])
@@ -123,7 +127,7 @@ test.serial(
         scope: { core: { pending } },
         drain: async (options: unknown) => drains.push(options) > 0,
       })
-      const shutDown = gracefulShutdown(session, { server, closeSockets: true, timeout: 3000 })
+      const shutDown = gracefulShutdown(session, { server, timeout: 3000 })
       accept(server)
       const upgraded = accept(server, { bytesRead: 1, bytesWritten: 1 })
       upgraded.once('close', () => jobFor(listenerMs, session.jobs))
@@ -139,7 +143,7 @@ test.serial(
 test.serial('invalid arguments of gracefulShutdown are refused by name', (t) => {
   new FakeProcess(t)
   const code = 'BAD_ARGUMENTS'
-  for (const name of ['server', 'cleanup', 'timeout', 'delay', 'closeSockets', 'unknown'])
+  for (const name of ['server', 'cleanup', 'timeout', 'delay', 'unknown'])
     t.throws(() => gracefulShutdown(sessionWith(), { [name]: -1 }), {
       code,
       message: new RegExp(`'${name}'`),

@@ -260,7 +260,7 @@ test.serial('during the delay a process is not ready, but takes requests and job
   t.regex(answer, /^HTTP\/1.1 503 [^]*shutting down/)
 })
 
-test.serial('`closeSockets` closes WebSockets after the jobs and before the state', async (t) => {
+test.serial('WebSockets are closed after the jobs and before the state', async (t) => {
   const { child, port } = await start(
     t,
     `const server = createServer().on('upgrade', (_, socket) => {
@@ -268,7 +268,7 @@ test.serial('`closeSockets` closes WebSockets after the jobs and before the stat
     })
     await startJob(() => draining().then(() => delay(500)).then(() => log('job')))
     await listen(server)
-    gracefulShutdown(shared, { closeSockets: true, delay: 50, timeout: 600_000, cleanup: () => log('cleanup') })`,
+    gracefulShutdown(shared, { delay: 50, timeout: 600_000, cleanup: () => log('cleanup') })`,
   )
   await once(send(t, port, '/', 'Connection: Upgrade\r\nUpgrade: websocket\r\n'), 'data')
   t.deepEqual(await stop(child), [0, 'job', '1', 'cleanup'])
@@ -381,7 +381,7 @@ test('a wrong argument is refused before a listener is installed', (t) => {
   refuses(opening, { servers: [] }, /unknown option 'servers'/)
   refuses(opening, { timeout: '7s' }, /timeout/)
   refuses(opening, { delay: -1 }, /delay/)
-  refuses(opening, { closeSockets: 1 }, /closeSockets/)
+  refuses(opening, { closeSockets: true }, /unknown option 'closeSockets'/)
   refuses(opening, { cleanup: opening }, /'cleanup' must be a function/)
   refuses(opening, { server: [undefined] }, /'server' must be/)
   refuses(opening, { server: null }, /'server' must be/)
