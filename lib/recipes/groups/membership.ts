@@ -132,7 +132,7 @@ export interface OwnZnode {
 
 export interface PersistentMembershipOptions {
   readonly identity: RecipeIdentity
-  readonly leaveOnShutdown: boolean
+  readonly staysAtShutdown: boolean
   /** Creates the member's znode again. `before` is the znode of the lost membership. */
   readonly create: (
     session: Coordinator,
@@ -205,9 +205,9 @@ export class PersistentMembership {
     await Promise.all([this.#ownership?.release(), this.#renewing])
   }
 
-  /** @returns A function that cancels this; `undefined` without the option `leaveOnShutdown`. */
+  /** @returns A function that cancels this; `undefined` with the option `staysAtShutdown`. */
   #endOnShutdown({ jobs }: Coordinator): (() => void) | undefined {
-    if (!this.#options.leaveOnShutdown) return undefined
+    if (this.#options.staysAtShutdown) return undefined
     return jobs.onShutdown(() => void this.end().catch(ignoring('leave a group', INTERRUPTED)))
   }
 

@@ -1,10 +1,10 @@
-// The option `leaveOnShutdown` of a group's `join`.
+// The members of a group leave when a shutdown begins.
 import test from 'ava'
+import { stayAtShutdown } from '../../../lib/recipes/groups/group-membership.js'
 import { GroupMembership } from '../../../lib/recipes/index.js'
 import { namesIn } from '../recipes/support.js'
 import { inBoth } from './support.js'
 
-const LEAVES = { leaveOnShutdown: true }
 const FIRST_PHASE = { needsListeners: () => true }
 
 for (const scope of ['session', 'thread']) {
@@ -14,14 +14,16 @@ for (const scope of ['session', 'thread']) {
     async (t, scene) => {
       const { world, one, zk, expire } = scene
       const group = new GroupMembership(one.zk, '/group')
-      await group.join(1, LEAVES)
-      await group.join(2, { name: 'stays' })
+      await group.join(1)
+      const internal = new GroupMembership(one.zk, '/group')
+      stayAtShutdown(internal)
+      await internal.join(2, { name: 'stays' })
       await expire(one)
       await world.advance(2000)
       t.is(namesIn(zk, '/group').length, 2)
       const jobs = scope === 'session' ? one.zk.jobs : one.zk.jobs.all
       jobs.shutdown = FIRST_PHASE
-      t.false((await group.join(3, LEAVES)).held)
+      t.false((await group.join(3)).held)
       await world.advance(2000)
       t.deepEqual(namesIn(zk, '/group'), ['stays'])
       await expire(one)
@@ -33,7 +35,7 @@ for (const scope of ['session', 'thread']) {
 
 inBoth(test, 'a member that is lost when a shutdown begins does not return', async (t, scene) => {
   const { world, one, zk, expire } = scene
-  const { lost } = await new GroupMembership(one.zk, '/group').join(1, LEAVES)
+  const { lost } = await new GroupMembership(one.zk, '/group').join(1)
   lost.addEventListener('abort', () => (one.zk.jobs.shutdown = FIRST_PHASE))
   const observer = await new GroupMembership(zk, '/group').ready()
   observer.on('join', () => t.fail('it has returned'))
@@ -48,10 +50,7 @@ inBoth(
   async (t, scene) => {
     const { world, one, zk } = scene
     const group = new GroupMembership(one.zk, '/group')
-    await t.throwsAsync(group.join(1, { leaveOnShutdown: 'yes' as never }), {
-      code: 'BAD_ARGUMENTS',
-    })
-    await group.join(1, LEAVES)
+    await group.join(1)
     group.close()
     const endJob = one.zk.jobs.begin({ name: 'a job' })
     const draining = one.drain()

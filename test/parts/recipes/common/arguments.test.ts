@@ -123,7 +123,6 @@ test('a bad argument of a recipe is refused with its name, what was expected and
     [() => new GroupMembership(zk, '/a', { temporary: BAD }), /'temporary' must be a boolean/],
     [() => group.join(1, { name: 'a/b' }), /^option 'name' must be/],
     [() => group.join(1, { waitForName: BAD }), /'waitForName' must be a boolean/],
-    [() => group.join(1, { leaveOnShutdown: BAD }), /'leaveOnShutdown' must be a boolean/],
     [() => group.join(1, { waitForName: true }), /'waitForName' needs the option 'name'$/],
     [() => new Rendezvous(zk, '/a').offer(''), /offer must not be empty$/],
     [() => limiter({ evict: BAD }), /'evict' must be a boolean/],
