@@ -2,7 +2,6 @@
  * The adapters over `Store`, on an ensemble in memory. A process that is cut off shows whether a
  * read can be stale.
  */
-import { promisify } from 'node:util'
 import fastifyRateLimit from '@fastify/rate-limit'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
@@ -28,19 +27,6 @@ async function start(t: ExecutionContext): Promise<[Session, Session, World]> {
   return [await world.join(1, { resume: true }), await world.join(2, { resume: true }), world]
 }
 
-function loginsOf(...args: ConstructorParameters<typeof SessionStore>) {
-  const store = new SessionStore(...args)
-  return {
-    get: promisify(store.get.bind(store)),
-    set: promisify(store.set.bind(store)) as (id: string, login: object) => Promise<void>,
-    touch: promisify(store.touch.bind(store)) as (id: string, login: object) => Promise<void>,
-    destroy: promisify(store.destroy.bind(store)) as (id: string) => Promise<void>,
-    clear: promisify(store.clear.bind(store)) as () => Promise<void>,
-    all: promisify(store.all.bind(store)),
-    length: promisify(store.length.bind(store)),
-  }
-}
-
 function loginFor(ms: number, name = 'ada'): object {
   return { name, cookie: { expires: new Date(Date.now() + ms) } }
 }
@@ -55,7 +41,7 @@ async function writesOf(zk: Session, work: () => Promise<unknown>): Promise<numb
 
 test('a process that lags reads the newest login and the newest key', async (t) => {
   const [a, b, world] = await start(t)
-  const [near, far] = [loginsOf(a, '/logins'), loginsOf(b, '/logins')]
+  const [near, far] = [new SessionStore(a, '/logins'), new SessionStore(b, '/logins')]
   const keyvOf = (zk: Session, sync?: boolean): Keyv => new Keyv(new KeyvStore(zk, '/k', { sync }))
   await near.set('old', loginFor(HOUR_MS))
   t.like(await far.get('old'), { name: 'ada' })
@@ -74,13 +60,13 @@ test('a process that lags reads the newest login and the newest key', async (t) 
 test('a call without a leader ends with a TimeoutError', async (t) => {
   const [, b, world] = await start(t)
   await world.kill(1)
-  const reading = loginsOf(b, '/logins', { timeout: 500 }).get('id')
+  const reading = new SessionStore(b, '/logins', { timeout: 500 }).get('id')
   await t.throwsAsync(reading, { name: 'TimeoutError', message: /\/logins .* 500 ms/, any: true })
 })
 
 test('a call that times out in an outage is never sent, and calls work again after it', async (t) => {
   const [, b, world] = await start(t)
-  const logins = loginsOf(b, '/logins', { timeout: 100 })
+  const logins = new SessionStore(b, '/logins', { timeout: 100 })
   await world.partition([1], [2])
   const burst = (): Promise<unknown> =>
     Promise.allSettled(
@@ -96,7 +82,7 @@ test('a call that times out in an outage is never sent, and calls work again aft
 
 test('a read and an early touch cost no write', async (t) => {
   const [a] = await start(t)
-  const logins = loginsOf(a, '/logins')
+  const logins = new SessionStore(a, '/logins')
   await logins.set('id', loginFor(24 * HOUR_MS))
   const many = (call: () => Promise<unknown>) => () => Promise.all(Array.from({ length: 50 }, call))
   t.is(
@@ -117,7 +103,7 @@ test('a read and an early touch cost no write', async (t) => {
 
 test('a login ends with its cookie or its ttl, and touches prolong it', async (t) => {
   const [a, , world] = await start(t)
-  const logins = loginsOf(a, '/logins', { ttl: 100_000 })
+  const logins = new SessionStore(a, '/logins', { ttl: 100_000 })
   await logins.set('touched', loginFor(100_000))
   await logins.set('idle', loginFor(100_000))
   await logins.set('browser', { cookie: { expires: null } })
@@ -126,7 +112,7 @@ test('a login ends with its cookie or its ttl, and touches prolong it', async (t
   await logins.touch('touched', loginFor(HOUR_MS))
   await world.advance(101_000)
   t.deepEqual(
-    (await logins.all())?.map(({ id }) => id),
+    (await logins.all()).map(({ id }) => id),
     ['touched'],
   )
   // A save of what was read must keep the time that the touch has added.
@@ -152,7 +138,7 @@ test('without a callback, each call of the session store returns a promise', asy
 
 test('a touch undoes neither a concurrent change nor a logout', async (t) => {
   const [a, b] = await start(t)
-  const [slow, quick] = [loginsOf(a, '/logins'), loginsOf(b, '/logins')]
+  const [slow, quick] = [new SessionStore(a, '/logins'), new SessionStore(b, '/logins')]
   await quick.set('id', loginFor(HOUR_MS, 'new'))
   await slow.touch('id', loginFor(2 * HOUR_MS, 'old'))
   t.like(await quick.get('id'), { name: 'new' })
@@ -163,7 +149,7 @@ test('a touch undoes neither a concurrent change nor a logout', async (t) => {
 
 test('at maxKeys a login is refused, and a cache evicts', async (t) => {
   const [a] = await start(t)
-  const logins = loginsOf(a, '/logins', { maxKeys: 1 })
+  const logins = new SessionStore(a, '/logins', { maxKeys: 1 })
   await logins.set('first', loginFor(HOUR_MS))
   await t.throwsAsync(logins.set('second', loginFor(HOUR_MS)), { code: 'QUOTA_EXCEEDED' })
   const keyv = new Keyv(new KeyvStore(a, '/k', { maxKeys: 2 }))

@@ -2,7 +2,6 @@
  * Uses of `Store`, `consume`, `Topic` and the adapters by two clients. They run in the simulator
  * and at real servers.
  */
-import { promisify } from 'node:util'
 import { RateLimitStore } from '../../../lib/adapters/express-rate-limit.js'
 import { SessionStore } from '../../../lib/adapters/express-session.js'
 import { createStore } from '../../../lib/adapters/fastify-rate-limit.js'
@@ -103,8 +102,8 @@ const adapters: Use = async (t, { one, two }) => {
   await other.delete('key')
   t.false(await mine.has('key'))
   const [saver, loader] = [new SessionStore(one, '/logins'), new SessionStore(two, '/logins')]
-  await promisify(saver.set.bind(saver))('id', { name: 'ada' } as object)
-  t.like(await promisify(loader.get.bind(loader))('id'), { name: 'ada' })
+  await saver.set('id', { name: 'ada' } as object)
+  t.like(await loader.get('id'), { name: 'ada' })
   const limits = [one, two].map((each) => new RateLimitStore(each, '/hits'))
   for (const each of limits) each.init({ windowMs: 600_000 })
   const hits = await Promise.all(limits.map((each) => each.increment('key')))

@@ -1,5 +1,4 @@
 // The reads of limits and adapters: their order, and the option `consistency`.
-import { promisify } from 'node:util'
 import test from 'ava'
 import { RateLimitStore } from '../../../lib/adapters/express-rate-limit.js'
 import { SessionStore } from '../../../lib/adapters/express-session.js'
@@ -17,20 +16,15 @@ function adaptersOf(shared: Shared, consistency: StoreConsistency | undefined) {
   return {
     write: () =>
       Promise.all([
-        promisify(logins.set.bind(logins))('k', { value: 1 } as object),
+        logins.set('k', { value: 1 } as object),
         cache.set('k', 1),
         hits.increment('k'),
       ]),
-    remove: () =>
-      Promise.all([
-        promisify(logins.destroy.bind(logins))('k'),
-        cache.delete('k'),
-        hits.resetKey('k'),
-      ]),
+    remove: () => Promise.all([logins.destroy('k'), cache.delete('k'), hits.resetKey('k')]),
     read: () =>
       Promise.all(
         [
-          promisify(logins.get.bind(logins))('k').then((login) => login?.value),
+          logins.get('k').then((login) => login?.value),
           logins.all().then((all) => all[0]?.value),
           cache.get('k'),
           hits.get('k').then((window) => window?.totalHits),
