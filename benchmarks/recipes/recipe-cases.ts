@@ -150,9 +150,12 @@ export const CASES: Readonly<Record<string, Case>> = {
       }
     },
   },
-  'singleton, names that run once': atOnce(({ recipes, zk, name }, index) =>
-    recipes.singleton(zk, `${name}-${index}`, () => Promise.resolve()),
-  ),
+  'singleton, names that run once': atOnce(({ recipes, zk, name }, index) => {
+    const stop = new AbortController()
+    return recipes
+      .singleton(zk, `${name}-${index}`, () => stop.abort(), { signal: stop.signal })
+      .catch(nothing)
+  }),
   'schedule, names that run once': {
     size: 100,
     prepare:

@@ -7,6 +7,7 @@ import { onAbort } from '../app/api/abort.js'
 import { checkFunction, describe } from '../app/api/arguments.js'
 import type { Job } from '../app/session/lifecycle/jobs.js'
 import type { ErrorContext } from '../app/session/service.js'
+import { Backoff } from '../recipes/common/backoff.js'
 import { sleep } from '../recipes/common/wait-for.js'
 import type { OpenService } from './open-service.js'
 import { SESSION_ENDED, ignore, ignoring } from '../app/api/ignored-errors.js'
@@ -14,12 +15,6 @@ import { Log } from '../app/api/log.js'
 
 const log = new Log('open')
 
-/**
- * The backoff after a failure doubles up to the maximum. It is reset after a run that has lasted as
- * long as that maximum.
- */
-const DELAY_MS = 1000
-const DELAY_MS_MAX = 30_000
 /** If this many events wait for a slow listener, they are merged. */
 const BACKLOG_MAX = 10_000
 
@@ -201,7 +196,8 @@ export async function retryWithBackoff(
   work: Work,
 ): Promise<void> {
   const { session } = service
-  for (let delayMs = DELAY_MS; ; delayMs = Math.min(2 * delayMs, DELAY_MS_MAX)) {
+  const backoff = new Backoff()
+  for (;;) {
     const startedAt = session.clock.mono()
     try {
       return void (await work(signal))
@@ -209,7 +205,7 @@ export async function retryWithBackoff(
       const isClosed = session.endReason !== undefined && codeOf(error) === 'SESSION_CLOSED'
       if (!isClosed && !isAbort(error, signal)) service.report(error, context)
     }
-    if (session.clock.mono() - startedAt >= DELAY_MS_MAX) delayMs = DELAY_MS
+    const delayMs = backoff.nextMs(session.clock.mono() - startedAt)
     if (log.isEnabled && !signal.aborted && session.endReason === undefined)
       log.debug('%s %s: restarts in %d ms, after an error', context.kind, context.name, delayMs)
     try {
@@ -221,8 +217,8 @@ export async function retryWithBackoff(
 }
 
 /**
- * Wraps the job of a schedule or singleton. These recipes do not report an error that a job throws
- * after its signal was aborted or its ownership was lost, so the wrapper does.
+ * Wraps the job of a schedule, singleton or shard. These recipes do not report an error that a job
+ * throws after its signal was aborted or its ownership was lost, so the wrapper does.
  */
 export function reportingAfterAbort<Run extends { readonly held: boolean }>(
   service: OpenService,
@@ -234,7 +230,8 @@ export function reportingAfterAbort<Run extends { readonly held: boolean }>(
       await job(signal, run)
     } catch (error) {
       if (run.held && !signal.aborted) throw error
-      if (!isAbort(error, signal)) service.report(error, context)
+      const isClosed = service.session.endReason !== undefined && codeOf(error) === 'SESSION_CLOSED'
+      if (!isClosed && !isAbort(error, signal)) service.report(error, context)
       // Thrown again, so that a schedule stores the error in the record of its last run.
       if (signal.aborted) throw error
     }

@@ -31,7 +31,7 @@ import { RATE_LIMITER_OPTIONS } from '../recipes/limits/rate-limiter.js'
 import { STORE_OPTIONS } from '../recipes/store/store.js'
 import { CONFIG_OPTIONS } from '../recipes/state/config.js'
 import type { CloneOptions } from '../recipes/state/frozen-values.js'
-import { inBackground, retryWithBackoff, reportingAfterAbort, untilAborted } from './background.js'
+import { inBackground, reportingAfterAbort } from './background.js'
 import type { Running } from './background.js'
 import { NamedObjects } from './named-objects.js'
 import type { OpenService } from './open-service.js'
@@ -466,18 +466,15 @@ export class Shared<S extends Coordinator = Coordinator> {
    * await shared.drain() // aborts the signal, and waits for the job
    * ```
    */
-  singleton(name: string, job: SingletonJob<unknown, Coordinator>): Running {
+  singleton(name: string, job: SingletonJob<Coordinator>): Running {
     checkFunction('a job', job)
     const service = this.#service
     const [znodeName, context] = [znodeNameOf(name), { kind: 'singleton', name } as const]
     checkNameIsFree({ session: service.session, path: `/singletons/${znodeName}` })
     const reporting = reportingAfterAbort(service, context, job)
-    const holding: typeof job = async (signal, run) => {
-      await reporting(signal, run)
-      await untilAborted(signal)
-    }
+    const onError = (error: unknown): void => service.report(error, context)
     return inBackground(service, context, (signal) =>
-      singleton<unknown, Coordinator>(service.session, znodeName, holding, { signal }),
+      singleton(service.session, znodeName, reporting, { signal, onError }),
     )
   }
 
@@ -521,10 +518,10 @@ export class Shared<S extends Coordinator = Coordinator> {
     const [znodeName, context] = [znodeNameOf(name), { kind: 'shards', name } as const]
     checkShards(znodeName, count, job)
     checkNameIsFree({ session: service.session, path: `/shards/${znodeName}` })
-    const repeated: typeof job = (signal, run) =>
-      retryWithBackoff(service, context, signal, async () => job(signal, run))
+    const reporting = reportingAfterAbort(service, context, job)
+    const onError = (error: unknown): void => service.report(error, context)
     return inBackground(service, context, (signal) =>
-      shards(service.session, znodeName, count, repeated, { signal }),
+      shards(service.session, znodeName, count, reporting, { signal, onError }),
     )
   }
 

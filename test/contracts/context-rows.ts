@@ -282,6 +282,15 @@ export const VIRTUAL_ROWS: readonly Row<VirtualScene>[] = [
     calls: 2,
   },
   {
+    of: 'SingletonOptions.onError ShardsOptions.onError',
+    give({ zk }, name, ofSingleton, ofShards) {
+      endless(recipes.singleton(zk, name, fail, { onError: ofSingleton }))
+      endless(recipes.shards(zk, name, 1, fail, { onError: ofShards }))
+    },
+    provoke: ({ pass }) => pass(2000),
+    calls: 2,
+  },
+  {
     of: 'shards Shared.shards',
     give({ zk, shared }, name, job, named) {
       shared.shards(`named-${name}`, 2, named)

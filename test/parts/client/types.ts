@@ -21,7 +21,7 @@ export async function withReplica(zk: Session): Promise<number[]> {
     handle.session.getDataSync('/').stat.ephemeralOwner,
     new Cache(zk, '/').get('/')!.stat.ephemeralOwner,
     new GroupMembership(zk, '/g').members.get('a')!.session,
-    await singleton<number>(zk, 'one', (_signal, run) => run.session.id),
+    await singleton(zk, 'one', (_signal, run) => run.session.id satisfies number),
   ]
 }
 
@@ -33,5 +33,5 @@ export async function withClient(zk: Client): Promise<AnySessionId> {
   // @ts-expect-error The id may be a bigint.
   session.id satisfies number
   new Config<string>(zk, '/c', { validate: String }).close()
-  return singleton<AnySessionId>(zk, 'one', () => any.id)
+  return singleton(zk, 'one', () => any.id)
 }

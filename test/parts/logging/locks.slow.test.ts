@@ -105,7 +105,9 @@ test.serial('singletons and shards log their owners, and a job that does not sto
   const lines = logged(t, 'vivarium:schedule')
   const { world, sessions } = await scene(t)
   const [one, two] = sessions
-  await reasonOf(singleton(one, 'job', () => Promise.reject(new RangeError('secret'))))
+  const stop = new AbortController()
+  const options = { signal: stop.signal, onError: () => stop.abort() }
+  await reasonOf(singleton(one, 'job', () => Promise.reject(new RangeError('secret')), options))
   for (const session of [one, two]) {
     void shards(session, 'job', 2, () => new Promise(() => {}))
     await world.advance(200)

@@ -101,7 +101,10 @@ test('what recipes have created for a key is deleted after its last use', async 
   const ephemeral = new PersistentEphemeral(zk.replica, '/keys/9/here', '')
   await ephemeral.ready()
   await ephemeral.close()
-  await t.throwsAsync(shards(zk, 'key', 1, () => Promise.reject(new Error('enough'))))
+  const stop = new AbortController()
+  await t.throwsAsync(
+    shards(zk, 'key', 1, () => stop.abort(new Error('enough')), { signal: stop.signal }),
+  )
   t.is(namesIn(zk, '/keys').length, 9)
   await world.advance(IDLE_MS)
   t.deepEqual([zk.getChildrenSync('/keys').children, namesIn(zk, '/shards')], [[], []])

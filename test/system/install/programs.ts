@@ -209,8 +209,8 @@ export async function held<S extends Coordinator>(session: S, job: recipes.Sched
 }
 export class Mine<S extends Coordinator> extends Queue<S> {}
 export const config = new Config<string, Client>(client, '/a', { validate: String })
-void singleton<number>(zk, 'a', (_, { session }) => session.id)
-void singleton<number>(client, 'a', () => 1)
+void singleton(zk, 'a', (_, { session }): number => session.id)
+void singleton(client, 'a', () => 1)
 // @ts-expect-error a client has no synchronous reads
 void schedule(client, 'a', '@daily', (_, { session }) => session.getDataSync('/'))
 // @ts-expect-error the session may be a client

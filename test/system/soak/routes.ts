@@ -95,7 +95,12 @@ export const ROUTES: Readonly<Record<string, (call: Call) => Promise<unknown>>> 
 
   election: async ({ zk, path }) => (await new LeaderElection(zk, path).campaign()).resign(),
 
-  singleton: ({ zk, key }) => singleton(zk, `key-${key}`, () => Promise.resolve()),
+  singleton: async ({ zk, key }) => {
+    const stop = new AbortController()
+    await singleton(zk, `key-${key}`, () => stop.abort(), { signal: stop.signal }).catch(
+      (error: unknown) => assert.equal(error, stop.signal.reason),
+    )
+  },
 
   shards: async ({ zk, key }) => {
     const stop = new AbortController()

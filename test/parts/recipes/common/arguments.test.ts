@@ -135,6 +135,8 @@ test('a bad argument of a recipe is refused with its name, what was expected and
     [() => singleton(zk, '', job), /^a singleton's name must be/],
     [() => singleton(zk, 'a', BAD), /^a job must be a function, not 1.5$/],
     [() => singleton(zk, 'a', job, { resume: BAD }), /'resume' must be a boolean/],
+    [() => singleton(zk, 'a', job, { onError: BAD }), /^option 'onError' must be a function/],
+    [() => shards(zk, 'a', 1, job, { onError: BAD }), /^option 'onError' must be a function/],
     [() => shards(zk, '', 1, job), /^the name of shards must be/],
     [() => checkShards('a', 10_001, job), /an integer from 1 to 10000, not 10001$/],
     [() => checkShards('a', BAD, job), /not 1.5$/],
@@ -163,7 +165,12 @@ test('a drain can name each call that it waits for, and an ended call keeps no l
     new Barrier(zk, '/b').close(options),
     new Topic(zk, '/t').publish(1, options),
     new Locks(zk, '/l').request('a', options, job),
-    singleton(zk, 'a', job, options),
+    singleton(zk, 'a', () => Promise.reject(new Error('enough')), {
+      ...options,
+      onError: (error) => {
+        throw error
+      },
+    }).catch(String),
   ]
   const busy = ['a write to /b', 'a message to /t', 'the lock /l/a', 'the wait for the lock /l/a']
   t.deepEqual(zk.jobs.busyNames, busy)

@@ -73,13 +73,18 @@ test('an abort ends the jobs, and other processes take over the shards when the 
   t.is(namesIn(sessions[1], '/shards/orders/members').length, 1)
 })
 
-test('if a job throws, its process gives up its shards, and the others take over', async (t) => {
-  const { world, sessions } = await scene(t)
-  const failure = new Error('no disk')
-  const failing = shards(sessions[0], 'orders', COUNT, () => Promise.reject(failure))
-  t.is(await reasonOf(failing), failure)
-  const other = takePart(sessions[1])
-  await world.until(() => sizes([other]) === '10')
+test('a job that throws is reported and restarts, while the other shards go on', async (t) => {
+  const { world, sessions } = await scene(t, { size: 1 })
+  const [failure, errors, starts] = [new Error('no disk'), [] as unknown[], [] as number[]]
+  const onError = (error: unknown): void => void errors.push(error)
+  const job = (_: AbortSignal, { shard }: { readonly shard: number }): void => {
+    starts.push(shard)
+    if (shard === 1) throw failure
+  }
+  void shards(sessions[0], 'orders', 2, job, { onError })
+  await world.advance(5000)
+  t.deepEqual(starts, [0, 1, 1, 1])
+  t.deepEqual(errors, [failure, failure, failure])
 })
 
 test('wrong arguments are refused, and so is another number of shards than in the other processes', async (t) => {

@@ -1,6 +1,7 @@
 // `singleton`: a job that runs in exactly one process at a time.
 import test from 'ava'
 import { singleton } from '../../../../lib/recipes/index.js'
+import { singletonOnce } from '../singleton-once.js'
 import { codeOf, reasonOf, scene } from '../support.js'
 
 /** A job that ends when its signal is aborted. */
@@ -51,13 +52,30 @@ test('a process that loses its lease ends the job, and runs it again when it is 
   t.deepEqual(log.slice(3), ['2 ends', '1 begins'])
 })
 
-test('the call resolves or rejects like the job, and the next process becomes the owner', async (t) => {
-  const { sessions } = await scene(t)
-  t.is(await singleton(sessions[0], 'job', () => 'done'), 'done')
-  const failure = new Error('of the job')
-  const failing = singleton(sessions[1], 'job', () => Promise.reject(failure))
-  t.is(await reasonOf(failing), failure)
-  t.is(await singleton(sessions[2], 'job', () => 'again'), 'again')
+test('a job that returns keeps its owner, and does not start elsewhere', async (t) => {
+  const { world, sessions } = await scene(t, { size: 1 })
+  let runs = 0
+  for (const session of sessions) void singleton(session, 'job', () => (runs += 1))
+  await world.advance(5000)
+  t.is(runs, 1)
+})
+
+test('a job that throws is reported, and starts again after a growing delay or elsewhere', async (t) => {
+  const { world, sessions } = await scene(t, { size: 1 })
+  const [failure, errors] = [new Error('of the job'), [] as unknown[]]
+  const onError = (error: unknown): void => void errors.push(error)
+  const stop = new AbortController()
+  const failing = reasonOf(
+    singleton(sessions[0], 'job', () => Promise.reject(failure), { onError, signal: stop.signal }),
+  )
+  await world.advance(5000)
+  t.deepEqual(errors, [failure, failure, failure])
+  let runs = 0
+  void singleton(sessions[1], 'job', () => (runs += 1))
+  await world.advance(500)
+  t.is(runs, 1)
+  stop.abort('stop')
+  t.is(await failing, 'stop')
 })
 
 test('an abort ends a singleton when the job has ended, or at once while it waits', async (t) => {
@@ -85,7 +103,7 @@ test('an abort ends a singleton when the job has ended, or at once while it wait
   abort.abort('stop')
   t.is(await running, 'stop')
   t.true(ended)
-  t.is(await singleton(sessions[2], 'job', () => 'free'), 'free')
+  t.is(await singletonOnce(sessions[2], 'job', () => 'free'), 'free')
 })
 
 test('after the end of the session, the call rejects when the job has ended', async (t) => {

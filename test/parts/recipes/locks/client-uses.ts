@@ -11,9 +11,9 @@ import {
   ReadWriteLock,
   Semaphore,
   SimpleLock,
-  singleton,
 } from '../../../../lib/recipes/index.js'
 import type { Pair } from '../../copy/recipe-uses.js'
+import { singletonOnce } from '../singleton-once.js'
 
 type Use = (t: ExecutionContext, pair: Pair) => Promise<void>
 
@@ -208,7 +208,7 @@ const oneJob: Use = async (t, { one, two, cut }) => {
     await settle(one)
     return running--
   }
-  t.deepEqual(await Promise.all([one, two].map((zk) => singleton(zk, 'job', job))), [1, 1])
+  t.deepEqual(await Promise.all([one, two].map((zk) => singletonOnce(zk, 'job', job))), [1, 1])
 }
 
 export const LOCK_USES: Readonly<Record<string, Use>> = {

@@ -13,10 +13,10 @@ import {
   SimpleLock,
   schedule,
   shards,
-  singleton,
 } from '../../../../lib/recipes/index.js'
 import type { LockHandle } from '../../../../lib/recipes/index.js'
 import type { Property, Trial, User } from './frame.js'
+import { singletonOnce } from '../singleton-once.js'
 
 const RUN_MS_MAX = 1500
 /** An unused queue keeps its watches for less than this time. */
@@ -45,7 +45,7 @@ export const USES: readonly Use[] = [
       { signal },
     ),
   (session, work, signal) =>
-    singleton(session, 'job', (_, run) => work('singleton', run), { signal }),
+    singletonOnce(session, 'job', (_, run) => work('singleton', run), { signal }),
   (session, work, signal) =>
     schedule(session, 'job', '* * * * * *', (_, run) => work('schedule', run), { signal }),
   (session, work, signal) =>

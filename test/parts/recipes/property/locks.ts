@@ -9,11 +9,11 @@ import {
   ReadWriteLock,
   Semaphore,
   SimpleLock,
-  singleton,
 } from '../../../../lib/recipes/index.js'
 import type { Leadership, Lockable, LockHandle } from '../../../../lib/recipes/index.js'
 import type { Session } from '../../../../lib/index.js'
 import type { Property, Subject, Trial, User } from './frame.js'
+import { singletonOnce } from '../singleton-once.js'
 
 type Role = 'exclusive' | 'shared'
 
@@ -351,7 +351,7 @@ const singletonProperty: Property = {
 async function runSingleton(user: User, holders: Holders): Promise<void> {
   const { process, dice } = user
   const patience = new AbortController()
-  const running = singleton(
+  const running = singletonOnce(
     user.session,
     'job',
     async (signal, run) => {
