@@ -7,6 +7,7 @@ import { onAbort } from '../app/api/abort.js'
 import { checkFunction, describe } from '../app/api/arguments.js'
 import type { Job } from '../app/session/lifecycle/jobs.js'
 import type { ErrorContext } from '../app/session/service.js'
+import { Backoff } from '../recipes/common/backoff.js'
 import { sleep } from '../recipes/common/wait-for.js'
 import type { OpenService } from './open-service.js'
 import { SESSION_ENDED, ignore, ignoring } from '../app/api/ignored-errors.js'
@@ -14,12 +15,8 @@ import { Log } from '../app/api/log.js'
 
 const log = new Log('open')
 
-/**
- * The backoff after a failure doubles up to the maximum. It is reset after a run that has lasted as
- * long as that maximum.
- */
-const DELAY_MS = 1000
-const DELAY_MS_MAX = 30_000
+/** If this many events wait for a slow listener, they are merged. */
+const BACKLOG_MAX = 10_000
 
 /**
  * The handle of background work in this process: a worker, a schedule, a singleton, shards or a
@@ -51,7 +48,7 @@ export function inBackground(service: OpenService, context: ErrorContext, work: 
   const running = retryWithBackoff(service, context, stopping.signal, work)
   void running.then(() => {
     log.debug('%s %s: background work has ended', context.kind, context.name)
-    if (stopping.signal.aborted || service.session.state !== 'failed') jobs.unawaitedWork -= 1
+    jobs.unawaitedWork -= 1
   })
   const stop = async (): Promise<void> => {
     log.debug('%s %s: stop() waits for the running work', context.kind, context.name)
@@ -117,16 +114,18 @@ function listenerJob({ kind, name }: ErrorContext): Job {
 }
 
 /**
- * Calls `listener` for each event, even while earlier calls are still running. `stop` waits for all
- * calls.
+ * Calls `listener` for each event, in order. If it returns a promise, later events wait for that.
+ * `stop` waits for the running call, and drops the waiting events.
  *
  * @param listen Passes events to `emit` until its signal is aborted.
+ * @param merge Shortens a long backlog to events that lead to the same state.
  */
 export function listening<T>(
   service: OpenService,
   context: ErrorContext,
   listener: (event: T) => unknown,
   listen: (emit: (event: T) => void, signal: AbortSignal) => Promise<unknown>,
+  merge: (events: T[]) => T[],
 ): Running {
   checkFunction('a listener', listener)
   const job = listenerJob(context)
@@ -144,21 +143,44 @@ export function listening<T>(
     })
     calls.add(tracked)
   }
-  const emit = (event: T): void => {
-    if (!isListening(service, own)) return
+  // The waiting events are those from `next` on.
+  let backlog: T[] = []
+  let next = 0
+  let mergeAt = BACKLOG_MAX
+  let isBusy = false
+  const call = (event: T, signal: AbortSignal): void => {
+    if (signal.aborted || !isListening(service, own)) return
     if (tick === undefined) {
       tick = Promise.resolve().then(() => (tick = undefined))
       track(tick)
     }
     try {
       const result = listener(event)
-      if (isPromise(result)) track(service.guard(context, () => result))
+      if (!isPromise(result)) return
+      isBusy = true
+      track(service.guard(context, () => result).then(() => catchUp(signal)))
     } catch (error) {
       service.report(error, context)
     }
   }
+  const catchUp = (signal: AbortSignal): void => {
+    isBusy = false
+    while (!isBusy && next < backlog.length) call(backlog[next++] as T, signal)
+    if (next < backlog.length) return
+    backlog = []
+    next = 0
+    mergeAt = BACKLOG_MAX
+  }
+  const emit = (event: T, signal: AbortSignal): void => {
+    if (!isBusy) return call(event, signal)
+    if (backlog.push(event) < mergeAt) return
+    backlog = backlog.slice(next)
+    next = 0
+    if (backlog.length >= BACKLOG_MAX) backlog = merge(backlog)
+    mergeAt = Math.max(BACKLOG_MAX, 2 * backlog.length)
+  }
   return inBackground(service, context, async (signal) => {
-    await listen(emit, signal)
+    await listen((event) => emit(event, signal), signal)
     await Promise.all(calls)
   })
 }
@@ -174,7 +196,8 @@ export async function retryWithBackoff(
   work: Work,
 ): Promise<void> {
   const { session } = service
-  for (let delayMs = DELAY_MS; ; delayMs = Math.min(2 * delayMs, DELAY_MS_MAX)) {
+  const backoff = new Backoff()
+  for (;;) {
     const startedAt = session.clock.mono()
     try {
       return void (await work(signal))
@@ -182,7 +205,7 @@ export async function retryWithBackoff(
       const isClosed = session.endReason !== undefined && codeOf(error) === 'SESSION_CLOSED'
       if (!isClosed && !isAbort(error, signal)) service.report(error, context)
     }
-    if (session.clock.mono() - startedAt >= DELAY_MS_MAX) delayMs = DELAY_MS
+    const delayMs = backoff.nextMs(session.clock.mono() - startedAt)
     if (log.isEnabled && !signal.aborted && session.endReason === undefined)
       log.debug('%s %s: restarts in %d ms, after an error', context.kind, context.name, delayMs)
     try {
@@ -194,8 +217,8 @@ export async function retryWithBackoff(
 }
 
 /**
- * Wraps the job of a schedule or singleton. These recipes do not report an error that a job throws
- * after its signal was aborted or its ownership was lost, so the wrapper does.
+ * Wraps the job of a schedule, singleton or shard. These recipes do not report an error that a job
+ * throws after its signal was aborted or its ownership was lost, so the wrapper does.
  */
 export function reportingAfterAbort<Run extends { readonly held: boolean }>(
   service: OpenService,
@@ -207,7 +230,8 @@ export function reportingAfterAbort<Run extends { readonly held: boolean }>(
       await job(signal, run)
     } catch (error) {
       if (run.held && !signal.aborted) throw error
-      if (!isAbort(error, signal)) service.report(error, context)
+      const isClosed = service.session.endReason !== undefined && codeOf(error) === 'SESSION_CLOSED'
+      if (!isClosed && !isAbort(error, signal)) service.report(error, context)
       // Thrown again, so that a schedule stores the error in the record of its last run.
       if (signal.aborted) throw error
     }

@@ -234,7 +234,7 @@ export class SharedSettings<T = unknown, Input = T> {
    */
   set(value: Input, options?: TimeoutOptions): Promise<void> {
     const { service, config } = this.#parts
-    return service.callWithSignal(this.path, options, async (signal) => {
+    const writing = service.callWithSignal(this.path, options, async (signal) => {
       const checked = this.#toWrite(value)
       const [{ session }, parent] = [service, parentOf(this.path)]
       // Without the parent, the write would be repeated behind later requests of the session.
@@ -244,6 +244,7 @@ export class SharedSettings<T = unknown, Input = T> {
           .catch(ignoring('create the parent of settings', 'NODE_EXISTS', INTERRUPTED, signal))
       await config.set(checked, { signal })
     })
+    return service.reportIfDropped(this.#parts.context, options, writing)
   }
 
   /**
@@ -273,7 +274,7 @@ export class SharedSettings<T = unknown, Input = T> {
   update(change: (value: T) => Input | Promise<Input>, options?: TimeoutOptions): Promise<T> {
     const { service, config, initial, check } = this.#parts
     const target = { session: service.session, path: this.path, validate: check }
-    return service.call(this.path, options, async (effective) => {
+    return service.write(this.#parts.context, this.path, options, async (effective) => {
       checkTimeoutOptions(effective)
       checkFunction('the first argument of update', change)
       const [timed, limits] = service.limitChange(change, effective)
@@ -309,15 +310,15 @@ export class SharedSettings<T = unknown, Input = T> {
    * it, and with `initial` if the znode is deleted. It is not called with the current value, so
    * read `value` for that.
    *
-   * Calls of an asynchronous listener may overlap, and its errors go to the option `onError` of
-   * `open`.
+   * If the listener returns a promise, the next call waits for it. A listener that has fallen far
+   * behind skips to the newest value. Its errors go to the option `onError` of `open`.
    *
    * @returns The handle that removes the listener.
    * @throws TypeError (`BAD_ARGUMENTS`) if `listener` is not a function.
    */
   onChange(listener: (value: T) => unknown): Running {
     const { service, context, config } = this.#parts
-    return listening(service, context, listener, (emit, signal) => {
+    const listen = (emit: (value: T) => void, signal: AbortSignal): Promise<unknown> => {
       // The listeners refer to this object, so that it is not collected.
       const onChange = (checked: Checked<T>): void => emit(checked.copy())
       const onInvalid = (error: unknown): void => {
@@ -325,7 +326,8 @@ export class SharedSettings<T = unknown, Input = T> {
       }
       config.on('change', onChange).on('invalid', onInvalid)
       return untilAborted(signal, () => config.off('change', onChange).off('invalid', onInvalid))
-    })
+    }
+    return listening(service, context, listener, listen, (values) => values.slice(-1))
   }
 
   /** @param complete Adds the stored fields that `validate` hides. */

@@ -76,7 +76,7 @@ export class SharedTopic<T = unknown, Input = T> {
    * ```
    */
   publish(value: Input, options?: TimeoutOptions): Promise<void> {
-    return this.#service.call(this.path, options, (given) => {
+    return this.#service.write({ kind: 'topic', name: this.#name }, this.path, options, (given) => {
       const check = this.#check
       return this.#topic.publish(check ? storedForm(check, fromLine(toLine(value))) : value, given)
     })

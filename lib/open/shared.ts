@@ -30,7 +30,7 @@ import type { SingletonJob } from '../recipes/jobs/singleton.js'
 import { RATE_LIMITER_OPTIONS } from '../recipes/limits/rate-limiter.js'
 import { STORE_OPTIONS } from '../recipes/store/store.js'
 import { CONFIG_OPTIONS } from '../recipes/state/config.js'
-import { inBackground, retryWithBackoff, reportingAfterAbort, untilAborted } from './background.js'
+import { inBackground, reportingAfterAbort } from './background.js'
 import type { Running } from './background.js'
 import { NamedObjects } from './named-objects.js'
 import type { OpenService } from './open-service.js'
@@ -303,6 +303,7 @@ export class Shared<S extends Coordinator = Coordinator> {
    * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid.
    * @throws A `TimeoutError` if the ensemble is unavailable for the `timeout` of `open` during the
    *   wait, or the signal's reason.
+   * @throws ZooKeeperError `LOCK_LOST` when `run` has returned, if the lock was lost meanwhile.
    * @example
    * ```ts
    * import { open } from 'vivarium'
@@ -463,18 +464,15 @@ export class Shared<S extends Coordinator = Coordinator> {
    * await shared.drain() // aborts the signal, and waits for the job
    * ```
    */
-  singleton(name: string, job: SingletonJob<unknown, Coordinator>): Running {
+  singleton(name: string, job: SingletonJob<Coordinator>): Running {
     checkFunction('a job', job)
     const service = this.#service
     const [znodeName, context] = [znodeNameOf(name), { kind: 'singleton', name } as const]
     checkNameIsFree({ session: service.session, path: `/singletons/${znodeName}` })
     const reporting = reportingAfterAbort(service, context, job)
-    const holding: typeof job = async (signal, run) => {
-      await reporting(signal, run)
-      await untilAborted(signal)
-    }
+    const onError = (error: unknown): void => service.report(error, context)
     return inBackground(service, context, (signal) =>
-      singleton<unknown, Coordinator>(service.session, znodeName, holding, { signal }),
+      singleton(service.session, znodeName, reporting, { signal, onError }),
     )
   }
 
@@ -518,10 +516,10 @@ export class Shared<S extends Coordinator = Coordinator> {
     const [znodeName, context] = [znodeNameOf(name), { kind: 'shards', name } as const]
     checkShards(znodeName, count, job)
     checkNameIsFree({ session: service.session, path: `/shards/${znodeName}` })
-    const repeated: typeof job = (signal, run) =>
-      retryWithBackoff(service, context, signal, async () => job(signal, run))
+    const reporting = reportingAfterAbort(service, context, job)
+    const onError = (error: unknown): void => service.report(error, context)
     return inBackground(service, context, (signal) =>
-      shards(service.session, znodeName, count, repeated, { signal }),
+      shards(service.session, znodeName, count, reporting, { signal, onError }),
     )
   }
 
@@ -550,12 +548,14 @@ export class Shared<S extends Coordinator = Coordinator> {
 
   /**
    * Closes the session without waiting for running jobs. Their signals are aborted, and other
-   * processes take over the locks, jobs and shards of this one. Stored data stays. Later calls
-   * reject with ZooKeeperError `SESSION_CLOSED`.
+   * processes take over the locks, jobs and shards of this one. Writes that were called before are
+   * finished first, awaited or not. Stored data stays. Once the session is closed, calls reject
+   * with ZooKeeperError `SESSION_CLOSED`.
    *
    * An interrupted job of a queue runs again. To let jobs finish, use {@link Shared.drain}.
    *
-   * @param options `timeout` is the time in ms to wait for the ensemble, 2,000 by default.
+   * @param options `timeout` is the time in ms to wait for the ensemble, 2,000 by default. Earlier
+   *   writes get up to half of it.
    * @example
    * ```ts
    * import { open } from 'vivarium'

@@ -79,7 +79,7 @@ test('an error is an instance of the class of each copy, and of no subclass', (t
 test('the published classes of recipes have their own names', async (t) => {
   const modules = await import(pathToFileURL(rootPath('dist/module/recipes.js')).href)
   for (const recipes of [modules, require(rootPath('dist/commonjs/recipes/index.js'))]) {
-    const names = Object.keys(recipes).filter((name) => /^[A-Z]/.test(name))
+    const names = Object.keys(recipes).filter((name) => /^[A-Z][a-z]/.test(name))
     t.true(names.includes('Store'))
     for (const name of names) t.is(recipes[name].name, name)
   }

@@ -13,9 +13,9 @@ const cart = (): Cart => ({ items: ['tea'] })
 inBoth(test, 'a change to a read value reaches nobody else', async (t, { one }) => {
   const defaults = cart()
   for (const validate of [undefined, (): Cart => ({ ...defaults })]) {
-    const store = one.store<Cart>('s', { validate: validate && schema(validate) })
+    const store = one.store<Cart>(typeof validate, { validate: validate && schema(validate) })
     const recipe = new Store<Cart>(one.zk, store.path, { validate })
-    const settings = await one.settings<Cart>('s', {
+    const settings = await one.settings<Cart>(typeof validate, {
       initial: cart(),
       validate: validate && schema(validate),
     })

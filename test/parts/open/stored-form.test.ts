@@ -66,12 +66,12 @@ test('a random default that cannot be stored refuses the write', (t) => {
 })
 
 inBoth(test, 'initial fills the fields that stored settings lack', async (t, { one, two }) => {
-  const older = await two.settings<Fields>('s', { initial: {} })
-  await older.set({ banner: null, limits: { order: 1 }, list: [] })
   const initial = { banner: '', limits: { order: 0, refund: 100 }, list: [1], isOpen: true }
   const expected = { banner: null, limits: { order: 1, refund: 100 }, list: [], isOpen: true }
   for (const validate of [undefined, (value: unknown) => 'isOpen' in (value as Fields)]) {
-    const settings = await one.settings<Fields>('s', { initial, validate })
+    const older = await two.settings<Fields>(typeof validate, { initial: {} })
+    await older.set({ banner: null, limits: { order: 1 }, list: [] })
+    const settings = await one.settings<Fields>(typeof validate, { initial, validate })
     t.deepEqual(settings.value, expected)
     const refusal = { code: 'BAD_ARGUMENTS', message: /lacks the field "limits.order"/ }
     await t.throwsAsync(settings.set({ ...initial, limits: {} }), refusal)
@@ -79,8 +79,8 @@ inBoth(test, 'initial fills the fields that stored settings lack', async (t, { o
       settings.update((value) => ({ ...value, limits: {} })),
       refusal,
     )
+    t.deepEqual(await settings.update((value) => value), expected)
   }
-  t.deepEqual(await (await one.settings('s')).update((value) => value), expected)
 })
 
 inBoth(test, 'a store with validate refuses add, and keeps its value', async (t, { one }) => {

@@ -13,10 +13,10 @@ import {
   SimpleLock,
   schedule,
   shards,
-  singleton,
 } from '../../../../lib/recipes/index.js'
 import type { LockHandle } from '../../../../lib/recipes/index.js'
 import type { Property, Trial, User } from './frame.js'
+import { singletonOnce } from '../singleton-once.js'
 
 const RUN_MS_MAX = 1500
 /** An unused queue keeps its watches for less than this time. */
@@ -45,7 +45,7 @@ export const USES: readonly Use[] = [
       { signal },
     ),
   (session, work, signal) =>
-    singleton(session, 'job', (_, run) => work('singleton', run), { signal }),
+    singletonOnce(session, 'job', (_, run) => work('singleton', run), { signal }),
   (session, work, signal) =>
     schedule(session, 'job', '* * * * * *', (_, run) => work('schedule', run), { signal }),
   (session, work, signal) =>
@@ -140,7 +140,7 @@ export const functionsProperty: Property<Coordinator> = {
         const ending = new AbortController()
         const work: Work = (name, owner, permits) => functions.run(user, name, owner, permits)
         const repeat = async (use: Use): Promise<void> => {
-          while (user.goesOn()) await use(user.session, work, ending.signal)
+          while (user.goesOn()) await user.unlessLost(use(user.session, work, ending.signal))
         }
         const ended = Promise.allSettled(USES.map(repeat))
         const queue = new Queue(user.session, '/queue')

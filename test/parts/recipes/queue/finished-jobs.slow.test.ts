@@ -50,4 +50,3 @@ for (const kind of ['replica', 'second session', 'client']) {
     })
   }
 }
-

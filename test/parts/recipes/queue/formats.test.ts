@@ -139,6 +139,8 @@ test('a completed job is one line of JSON, followed by its data', (t) => {
   t.is(String(outcome.completionLine(fields, '[5]')), `${start},"result":[5]}\n`)
   t.deepEqual(outcome.parseCompletion(Buffer.from(`${start}}\na\nb`)), {
     ...fields,
+    progress: undefined,
+    result: undefined,
     error: undefined,
     data: Buffer.from('a\nb'),
   })

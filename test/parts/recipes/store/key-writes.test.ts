@@ -298,10 +298,11 @@ test('a store evicts results only if that can help: old ones without children, i
   t.deepEqual([evictions(), namesIn(zk, '/n/a/completed')], [['123', '13'], ['1.5']])
 })
 
-test('reads of one key before a write share their value', async (t) => {
+test('reads of one key before a write each get a copy of its value', async (t) => {
   const { store } = await start(t)
   await store.set('k', {})
   const get = (): Promise<unknown> => store.read('k', () => store.get('k'))
   const [one, other] = await Promise.all([get(), get(), store.set('k', 2)])
-  t.is(one, other)
+  t.deepEqual([one, other], [{}, {}])
+  t.not(one, other)
 })
