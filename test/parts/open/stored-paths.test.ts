@@ -13,7 +13,7 @@ test('each kind of name has its own top-level znode', async (t) => {
   await one.topic(name).publish(1)
   await one.limit(name, { limit: 1, interval: 60_000 }).consume('key')
   await (await one.settings(name, { initial: 0 })).set(1)
-  await new Hits(one, name, undefined).add('key', 60_000, 9)
+  await new Hits(one, name, undefined).add('key', 60_000)
   one.schedule(name, '0 0 1 1 *', () => undefined)
   one.singleton(name, () => undefined)
   one.shards(name, 1, () => undefined)
@@ -48,7 +48,7 @@ test("a rate limit's key is cut and hashed above 200 code units", async (t) => {
     ['😀'.repeat(100), '😀'.repeat(100)],
     ['😀'.repeat(101), `${'😀'.repeat(100)}m0-xE1BIeH7MlviXAg7ArBuUSqHQayGH8_gbeMneM6A`],
   ] as const) {
-    await hits.add(key, 60_000, 9)
+    await hits.add(key, 60_000)
     t.is(await store.get(stored), 1)
   }
 })
