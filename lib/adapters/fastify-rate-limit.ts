@@ -66,21 +66,10 @@ class RouteStore implements FastifyStore {
   readonly #settings: Settings
   readonly #prefix: string
 
-  /** The number of limits without a route that the plugin has created, by their name. */
-  readonly #routeless: Map<string, number>
-
-  constructor(hits: Hits, settings: Settings, routeless: Map<string, number>) {
+  constructor(hits: Hits, settings: Settings) {
     this.#hits = hits
     this.#settings = settings
-    this.#routeless = routeless
-    const name = nameOf(settings)
-    if (settings.routeInfo !== undefined && settings.routeInfo.url === undefined) {
-      const text = JSON.stringify(name)
-      const earlier = routeless.get(text) ?? 0
-      routeless.set(text, earlier + 1)
-      if (earlier > 0) name.push(earlier)
-    }
-    this.#prefix = JSON.stringify(name)
+    this.#prefix = JSON.stringify(nameOf(settings))
   }
 
   incr(key: string, callback: Callback, timeWindow: number, max: number): void {
@@ -96,7 +85,7 @@ class RouteStore implements FastifyStore {
   }
 
   child(settings: Settings): FastifyStore {
-    return new RouteStore(this.#hits, settings, this.#routeless)
+    return new RouteStore(this.#hits, settings)
   }
 
   async #add(key: string, windowMs: number, max: number): Promise<Window> {
@@ -119,9 +108,9 @@ class RouteStore implements FastifyStore {
  *
  * A key's fixed window starts with its first hit. `ban`, `continueExceeding` and
  * `exponentialBackoff` work, and `cache` has no effect. A route with its own `config.rateLimit` has
- * its own counts. So has each limit from `app.rateLimit(options)` or
- * `app.createRateLimit(options)`. Processes identify such a limit by its `max`, its `timeWindow`
- * and the order of creation, so create these limits once, at the start.
+ * its own counts. Limits from `app.rateLimit(options)` or `app.createRateLimit(options)` have no
+ * route, so they share their counts if `max` and `timeWindow` are equal. A `keyGenerator` can
+ * separate them.
  *
  * `increment: false` and `refund: true` work too. The store differs from the plugin's own in these
  * ways:
@@ -129,6 +118,7 @@ class RouteStore implements FastifyStore {
  * - With `exponentialBackoff`, the longer window lasts as long as `retry-after` says. The plugin's
  *   store ends it after `timeWindow`.
  * - If `timeWindow` is a function, the first hit decides the length of its window.
+ * - When limits without a route are compared, all functions count as equal.
  *
  * A hit costs a write. With `continueExceeding` or `exponentialBackoff`, a refused hit costs two.
  *
@@ -164,7 +154,7 @@ export function createStore(
   const hits = new Hits(session, path, options)
   return class extends RouteStore {
     constructor(settings: Settings) {
-      super(hits, settings, new Map())
+      super(hits, settings)
     }
   }
 }

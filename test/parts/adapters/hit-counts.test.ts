@@ -73,8 +73,7 @@ test('a throttler at maxKeys keeps its blocked keys, or refuses new ones', async
 
 test('a Fastify route counts refused hits with each option, and routes count apart', async (t) => {
   const ensemble = await world(t, { size: 1 })
-  const zk = await ensemble.join(1, { resume: true })
-  const root = new (createStore(zk, '/hits'))({})
+  const root = new (createStore(await ensemble.join(1, { resume: true }), '/hits'))({})
   const rows: [object, string][] = [
     [{}, '1 10,2 10,3 10,4 10,5 10'],
     [{ ban: 1 }, '1 10,2 10,3 10,4 10,5 10'],
@@ -92,13 +91,7 @@ test('a Fastify route counts refused hits with each option, and routes count apa
     t.is(counts.join(), expected)
   }
   const limits = [1, 2, 1].map((timeWindow) => root.child({ routeInfo: {}, max: 1, timeWindow }))
-  t.deepEqual(await Promise.all([root, ...limits].map(hit)), ['1 10', '1 10', '1 10', '1 10'])
-  // Another process creates the same limits in the same order.
-  const other = new (createStore(zk, '/hits'))({})
-  const [first, second] = [1, 1].map((timeWindow) =>
-    other.child({ routeInfo: {}, max: 1, timeWindow }),
-  )
-  t.deepEqual([await hit(second!), await hit(second!), await hit(first!)], ['2 10', '3 10', '2 10'])
+  t.deepEqual(await Promise.all([root, ...limits].map(hit)), ['1 10', '1 10', '1 10', '2 10'])
 })
 
 test('a decrement after a reset starts no window of express-rate-limit', async (t) => {
