@@ -180,8 +180,10 @@ function hides(stored: unknown, seen: unknown): boolean {
       isCollection(stored) || Array.isArray(stored) ? [...stored] : Object.entries(stored),
       [...seen],
     )
-  // A date that `validate` has parsed has all the information of its text.
-  if (isDate(seen) && typeof stored === 'string') return seen.toJSON() !== stored
+  // A date that `validate` has parsed hides nothing, however its time was written.
+  if (isDate(seen) && (typeof stored === 'string' || typeof stored === 'number'))
+    // oxlint-disable-next-line no-restricted-globals -- reads no clock
+    return seen.getTime() !== new Date(stored).getTime()
   if (!areAlike(stored, seen)) return !isDeepStrictEqual(stored, seen)
   return Object.entries(stored as Fields).some(([name, value]) =>
     hides(value, (seen as Fields)[name]),

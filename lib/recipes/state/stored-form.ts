@@ -25,16 +25,15 @@ const DEPTH_MAX = 500
 export function storedForm(validate: Parse, input: unknown): unknown {
   const output = validate(ownCopy(input))
   if (isDeepStrictEqual(output, input)) return input
-  const wanted = dataOf(output)
+  let hasInstance = false
+  const wanted = dataOf(output, () => (hasInstance = true))
   // Without a comparison, no field is known to be unnecessary.
   if (wanted === undefined) return input
-  const candidates = [
-    () => inShapeOf(wanted, input),
-    () => wanted,
-    () => partsRead(validate, input),
-    () => input,
-  ]
-  for (const candidate of candidates) {
+  // An instance may have fields that its `toJSON` omits, so each field that was read must stay.
+  const preferred = hasInstance
+    ? [() => withAddedFields(partsRead(validate, input), wanted)]
+    : [() => inShapeOf(wanted, input, true), () => inShapeOf(wanted, input, false), () => wanted]
+  for (const candidate of [...preferred, () => partsRead(validate, input), () => input]) {
     try {
       const form = copyValue(candidate(), Infinity)
       if (isDeepStrictEqual(dataOf(validate(ownCopy(form))), wanted)) return form
@@ -48,22 +47,39 @@ export function storedForm(validate: Parse, input: unknown): unknown {
   )
 }
 
-/** Returns `input` without the fields that `output` lacks, and with those that it adds. */
-function inShapeOf(output: unknown, input: unknown): unknown {
+/**
+ * Returns `input` without the fields that `output` lacks, and with those that it adds.
+ *
+ * @param normalizes True to take the strings, numbers and booleans of `output`, such as a trimmed
+ *   text. `update` takes a stored one that differs for data of a newer schema, and may reject.
+ */
+function inShapeOf(output: unknown, input: unknown, normalizes: boolean): unknown {
   if (input === undefined) return output
+  const inner = (part: unknown, given: unknown): unknown => inShapeOf(part, given, normalizes)
   if (isPlainObject(output) && isPlainObject(input))
     return mapFields(output, (part, name) =>
-      inShapeOf(part, Object.hasOwn(input, name) ? input[name] : undefined),
+      inner(part, Object.hasOwn(input, name) ? input[name] : undefined),
     )
   if (Array.isArray(output) && Array.isArray(input))
     return output.length === input.length
-      ? output.map((item, at) => inShapeOf(item, input[at]))
+      ? output.map((item, at) => inner(item, input[at]))
       : output
   if (isMap(output) && isMap(input))
-    return new Map(inShapeOf([...output], [...input]) as [unknown, unknown][])
-  if (isSet(output) && isSet(input)) return new Set(inShapeOf([...output], [...input]) as unknown[])
+    return new Map(inner([...output], [...input]) as [unknown, unknown][])
+  if (isSet(output) && isSet(input)) return new Set(inner([...output], [...input]) as unknown[])
+  if (normalizes && ['string', 'number', 'boolean'].includes(typeof output)) return output
   // An object that the schema has converted may have unread fields too.
   return hasFields(input) ? output : input
+}
+
+/** Returns `input` with the fields that `output` adds. */
+function withAddedFields(input: unknown, output: unknown): unknown {
+  if (Array.isArray(input) && Array.isArray(output) && input.length === output.length)
+    return input.map((item, at) => withAddedFields(item, output[at]))
+  if (!isPlainObject(input) || !isPlainObject(output)) return input
+  return mapFields({ ...input, ...output }, (part, name) =>
+    Object.hasOwn(input, name) ? withAddedFields(input[name], part) : part,
+  )
 }
 
 function hasFields(value: unknown): boolean {
@@ -98,8 +114,10 @@ function partsRead(validate: Parse, input: unknown): unknown {
 /**
  * Returns a result of `validate` in a form that can be compared, with `toJSON()` for an instance of
  * a class. Returns `undefined` if it has a part whose content cannot be seen.
+ *
+ * @param onInstance Called for each instance whose `toJSON` returns an object.
  */
-function dataOf(result: unknown): unknown {
+function dataOf(result: unknown, onInstance?: () => void): unknown {
   let isOpaque = false
   const visit = (part: unknown, depth: number): unknown => {
     isOpaque ||= depth > DEPTH_MAX || typeof part === 'function' || typeof part === 'symbol'
@@ -110,7 +128,11 @@ function dataOf(result: unknown): unknown {
     if (isPlainObject(part)) return mapFields(part, inner)
     if (isMap(part)) return new Map(inner([...part]) as [unknown, unknown][])
     if (isSet(part)) return new Set(inner([...part]) as unknown[])
-    if ('toJSON' in part && typeof part.toJSON === 'function') return inner(part.toJSON())
+    if ('toJSON' in part && typeof part.toJSON === 'function') {
+      const json: unknown = part.toJSON()
+      if (typeof json === 'object') onInstance?.()
+      return inner(json)
+    }
     isOpaque = true
     return part
   }

@@ -90,3 +90,22 @@ inBoth(test, 'a store with validate refuses add, and keeps its value', async (t,
     await t.throwsAsync(each.add('k', -1), { code: 'BAD_ARGUMENTS', message: /Use update$/ })
   t.is(await store.get('k'), 0)
 })
+
+inBoth(test, 'a field that the schema normalizes does not block an update', async (t, { one }) => {
+  const validate = schema((rows: { mail: string; at: Date | string; n: number }[]) =>
+    rows.map(({ mail, at, n }) => ({ mail: mail.toLowerCase(), at: new Date(at), n })),
+  )
+  const store = one.store('s', { validate })
+  await store.set('k', [{ mail: 'Ann', at: '1970-01-01', n: 1 }])
+  await store.update('k', (rows) => rows!.map((row) => ({ ...row, n: 2 })))
+  t.deepEqual(await store.get('k'), [{ mail: 'ann', at: new Date(0), n: 2 }])
+})
+
+test('a field that the toJSON of a result omits is stored', (t) => {
+  const parse = (value: unknown): unknown => {
+    const { name, hash, id = ++ids } = value as Fields
+    return Object.create({ toJSON: () => ({ name, id }), hash: () => hash })
+  }
+  const stored = storedForm(parse, { name: 'ann', hash: 'h', unread: 1 })
+  t.regex(JSON.stringify(stored), /^{"name":"ann","hash":"h","id":\d+}$/)
+})
