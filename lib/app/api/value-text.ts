@@ -207,8 +207,12 @@ class Copier {
     }
     // The name tells a subclass apart, in any realm.
     const name: unknown = value.constructor?.name
-    // oxlint-disable-next-line no-restricted-globals -- copies a date, and reads no clock
-    if (name === 'Date' && types.isDate(value)) return new Date(value.getTime())
+    if (name === 'Date' && types.isDate(value)) {
+      if (Number.isNaN(value.getTime()))
+        throw this.#refusal('an invalid Date', 'Write null instead')
+      // oxlint-disable-next-line no-restricted-globals -- copies a date, and reads no clock
+      return new Date(value.getTime())
+    }
     if (name === 'Set' && types.isSet(value)) {
       this.#count(value.size)
       return new Set(Array.from(value, (item, index) => this.#child(index, item)))

@@ -100,3 +100,8 @@ test('a text that no value has is refused', (t) => {
   const texts = ['~', '~{}', '~-1', '~[[9]]', '~[[0]]', '~[["RegExp","a"]]', '~[[-7,4000000000]]']
   for (const text of texts) t.throws(() => decodeValue(text), { instanceOf: SyntaxError }, text)
 })
+
+test('an invalid date is refused', (t) => {
+  const message = /^value\.at cannot be stored, because it is an invalid Date/
+  t.throws(() => encodeValue({ at: new Date(Number.NaN) }), { code: 'BAD_ARGUMENTS', message })
+})
