@@ -1,7 +1,7 @@
 // Each read, listener and update gets its own copy of a value.
 import { runInThisContext } from 'node:vm'
 import test from 'ava'
-import { Config, ConfigSet, Store } from '../../../lib/recipes/index.js'
+import { Config, ConfigSet, GroupMembership, Store } from '../../../lib/recipes/index.js'
 import { inBoth, schema, services } from './support.js'
 
 interface Cart {
@@ -109,4 +109,30 @@ inBoth(test, 'a change to a map in settings is stored only by a write', async (t
   settings.value.since.clear()
   await settings.update((value) => (value.since.get('a')!.setTime(2), value))
   t.deepEqual((await two.settings('s', options)).value, { since: new Map([['a', new Date(2)]]) })
+})
+
+inBoth(test, "a change to a map in a member's metadata reaches nobody", async (t, { one }) => {
+  const group = new GroupMembership(one.zk, '/group')
+  await group.join(new Map([['port', 80]]), { name: 'a' })
+  await group.ready()
+  const read = (): Map<string, number> => group.members.get('a')!.metadata as Map<string, number>
+  read().clear()
+  t.is(read().get('port'), 80)
+})
+
+inBoth(test, 'each listener of a worker gets its own copy', async (t, { one, world }) => {
+  const [queue, lengths] = [one.queue<Cart>('q').withResults<Cart>(), [] as number[]]
+  const add = (value?: Cart): unknown => lengths.push(value!.items.push('milk'))
+  const worker = queue.work((value, { attempt }) => {
+    add(value)
+    if (attempt === 1) throw new Error('the first attempt')
+    return cart()
+  })
+  for (let count = 0; count < 2; count++) {
+    worker.on('failed', ({ value }) => add(value))
+    worker.on('completed', ({ value, result }) => [add(value), add(result)])
+  }
+  await queue.put(cart())
+  await world.until(() => lengths.length === 8)
+  t.is(lengths.join(''), '2'.repeat(8))
 })
