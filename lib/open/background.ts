@@ -115,7 +115,7 @@ function listenerJob({ kind, name }: ErrorContext): Job {
 
 /**
  * Calls `listener` for each event, in order. If it returns a promise, later events wait for that.
- * `stop` waits for the running call, and drops the waiting events.
+ * `stop` waits for the running call, and drops the waiting events. A drain waits for those too.
  *
  * @param listen Passes events to `emit` until its signal is aborted.
  * @param merge Shortens a long backlog to events that lead to the same state.
@@ -149,7 +149,7 @@ export function listening<T>(
   let mergeAt = BACKLOG_MAX
   let isBusy = false
   const call = (event: T, signal: AbortSignal): void => {
-    if (signal.aborted || !isListening(service, own)) return
+    if (signal.aborted || service.session.endReason !== undefined) return
     if (tick === undefined) {
       tick = Promise.resolve().then(() => (tick = undefined))
       track(tick)
@@ -172,6 +172,7 @@ export function listening<T>(
     mergeAt = BACKLOG_MAX
   }
   const emit = (event: T, signal: AbortSignal): void => {
+    if (!isListening(service, own)) return
     if (!isBusy) return call(event, signal)
     if (backlog.push(event) < mergeAt) return
     backlog = backlog.slice(next)

@@ -39,3 +39,19 @@ test('a listener that is far behind gets merged changes without a gap', async (t
     [10_001, 10_002],
   ])
 })
+
+inBoth(test, 'a drain waits for the changes that arrived before it', async (t, scene) => {
+  const { world, one, two } = scene
+  const store = one.store<number>('s')
+  const saved: unknown[] = []
+  store.onChange(async ({ value }) => {
+    await new Promise<void>((resolve) => one.zk.clock.setTimer(1000, resolve))
+    saved.push(value)
+  })
+  await store.get('k')
+  for (const value of [1, 2, 3]) await store.set('k', value)
+  await world.advance(100)
+  const draining = one.drain()
+  await two.store('s').set('k', 4)
+  t.deepEqual([await draining, saved], [true, [1, 2, 3]])
+})
