@@ -15,6 +15,7 @@ import { Ownership } from '../common/ownership.js'
 import { encodeValue } from '../../app/api/value-text.js'
 import { codeOf, reasonOf } from '../../core/base/kind.js'
 import { warn } from '../../app/api/warning.js'
+import { handled } from '../../app/api/deferred.js'
 import { deleteOwn } from '../common/contender-znodes.js'
 import { inSessions } from '../common/session-lifecycle.js'
 import { waitFor } from '../common/wait-for.js'
@@ -87,7 +88,9 @@ export class Membership<S extends Coordinator = DefaultSession> {
    *   `leave` or after the znode was deleted.
    */
   update(metadata: unknown, options?: RequestOptions): Promise<void> {
-    return quiet(this.session, options?.signal, this.#update(metadata, options))
+    const updating = quiet(this.session, options?.signal, this.#update(metadata, options))
+    // A shutdown has made the member leave, and must not be cut short by an unhandled rejection.
+    return this.session.draining ? handled(updating) : updating
   }
 
   async #update(metadata: unknown, options?: RequestOptions): Promise<void> {

@@ -60,3 +60,13 @@ inBoth(
     t.true(await draining)
   },
 )
+
+inBoth(test, 'a dropped update does not end a process that shuts down', async (t, scene) => {
+  const { world, one } = scene
+  const member = await new GroupMembership(one.zk, '/group').join(1)
+  one.zk.jobs.shutdown = FIRST_PHASE
+  // An unhandled rejection would fail this file.
+  void member.update(2)
+  await world.advance(1000)
+  await t.throwsAsync(member.update(3))
+})
