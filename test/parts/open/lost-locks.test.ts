@@ -23,6 +23,6 @@ inBoth(test.serial, 'a lost lock causes a warning only if nobody awaits it', asy
   await two.close()
   await expire(one)
   for (const result of await awaited) t.like(result, { reason: { code: 'LOCK_LOST' } })
-  const paths = (await warnings()).map((warning) => warning.split(' ')[2])
+  const paths = (await warnings()).map((warning) => warning.split(' ')[2]!)
   t.deepEqual(paths.sort(), ['/dropped', '/locks/dropped'])
 })
