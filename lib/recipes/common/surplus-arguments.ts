@@ -3,6 +3,7 @@
  * so a call in the form of another library would lose its options.
  */
 import { badArguments } from '../../app/api/arguments.js'
+import { isMap, isSet } from '../../app/api/value-kinds.js'
 
 /** A method with all of its parameters, such as `'put(value, options)'`. */
 type Signature<Instance> = `${keyof Instance & string}(${string})`
@@ -47,6 +48,6 @@ function hasSurplus(args: readonly unknown[], count: number): boolean {
 function isCallOfIteration(args: readonly unknown[]): boolean {
   const [element, key, collection] = args
   if (args.length !== 3) return false
-  if (!Array.isArray(collection)) return collection instanceof Set || collection instanceof Map
+  if (!Array.isArray(collection)) return isSet(collection) || isMap(collection)
   return typeof key === 'number' && Object.is(collection[key], element)
 }
