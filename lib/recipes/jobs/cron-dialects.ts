@@ -24,6 +24,8 @@ const WHOLE_STEP = /^\*?\//
 /** The names that `Date.parse` knows. croner would take such a date for a local one. */
 const ZONE_NAME = /(?<![a-z])(GMT|UTC?|[ECMP][SD]T|Z)(?![a-z])/i
 
+type IsDaily = (expression: string) => boolean
+
 /**
  * Writes the forms that croner refuses, and that have only one meaning, in croner's syntax. An
  * expression that croner accepts stays exactly as it is, because it is compared with the one in a
@@ -60,11 +62,13 @@ function translateField(field: string, end: number | undefined): string {
 /**
  * Says why an expression is refused, and what to write for each of its meanings; `undefined` if no
  * other scheduler would run it at other times.
+ *
+ * @param isDaily Tells whether both the days and the weekdays of an expression leave out none.
  */
-export function problemOfDialect(expression: string): string | undefined {
+export function problemOfDialect(expression: string, isDaily: IsDaily): string | undefined {
   const fields = expression.split(/\s+/)
   if (fields.length < 5 || fields.length > 7) return undefined
-  return problemOfAws(fields) ?? problemOfQuartz(fields) ?? problemOfDays(fields)
+  return problemOfAws(fields) ?? problemOfQuartz(fields, isDaily) ?? problemOfDays(fields, isDaily)
 }
 
 /** AWS has no seconds, ends with the year, and demands a `?` for the days or the weekdays. */
@@ -76,11 +80,12 @@ function problemOfAws(fields: readonly string[]): string | undefined {
 }
 
 /** Quartz demands a `?` for the days if there are weekdays. It has no weekday 0. */
-function problemOfQuartz(fields: readonly string[]): string | undefined {
+function problemOfQuartz(fields: readonly string[], isDaily: IsDaily): string | undefined {
   if (fields.length === 5 || fields[3] !== '?') return undefined
   const numbers = fields[5]!.match(WEEKDAY_NUMBER)?.map(Number)
   if (numbers === undefined || numbers.includes(0)) return undefined
   const named = fields.with(5, withQuartzNames(fields[5]!))
+  if (isDaily(fields.join(' ')) && isDaily(named.join(' '))) return undefined
   return `schedulers disagree on the numbers of weekdays. If 1 is Sunday, as in Quartz, write ${quoted(named)}. If 1 is Monday, as in cron and Spring, write ${quoted(fields.with(3, '*'))}`
 }
 
@@ -88,11 +93,12 @@ function problemOfQuartz(fields: readonly string[]): string | undefined {
  * In cron, both the day and the weekday must match if either field begins with `*`. In croner, one
  * of them is enough, unless a field is only `*` or `?`, or the weekdays begin with `+`.
  */
-function problemOfDays(fields: readonly string[]): string | undefined {
+function problemOfDays(fields: readonly string[], isDaily: IsDaily): string | undefined {
   const at = fields.length === 5 ? 2 : 3
   const [days, weekdays] = [fields[at]!, fields[at + 2]!]
   if ([days, weekdays].some((field) => /^(?:[*?]$|\+)/.test(field))) return undefined
   if (!WHOLE_STEP.test(days) && !WHOLE_STEP.test(weekdays)) return undefined
+  if (isDaily(fields.join(' '))) return undefined
   const both = fields.with(at + 2, `+${weekdays.replace(WHOLE_STEP, '*/')}`)
   const either = fields
     .with(at, days.replace(WHOLE_STEP, '1-31/'))

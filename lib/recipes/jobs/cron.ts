@@ -60,9 +60,22 @@ function checkExpression(expression: string): void {
   }
   const text = expression.trim()
   // croner takes any text with a colon for a date.
-  const problem = text.includes(':') ? problemOfDate(text) : problemOfDialect(text)
+  const problem = text.includes(':') ? problemOfDate(text) : problemOfDialect(text, isDaily)
   if (problem !== undefined)
     throw badArguments(`cron expression ${describe(expression)}: ${problem}`)
+}
+
+function isDaily(expression: string): boolean {
+  const { CronPattern } = loadCroner()
+  try {
+    const { day, dayOfWeek } = new CronPattern(translate(expression))
+    // A weekday's value tells which of its occurrences in a month match.
+    const [always] = new CronPattern('* * * * *').dayOfWeek
+    return day.every(Boolean) && dayOfWeek.every((weeks) => weeks === always)
+  } catch (error) {
+    ignore(error, 'parse a cron expression', 'Error', 'TypeError', 'RangeError')
+    return false
+  }
 }
 
 export class Cron {
