@@ -9,6 +9,7 @@ import type { Job } from '../app/session/lifecycle/jobs.js'
 import type { ErrorContext } from '../app/session/service.js'
 import { Backoff } from '../recipes/common/backoff.js'
 import { sleep } from '../recipes/common/wait-for.js'
+import { standingFor } from '../recipes/jobs/duplicate-names.js'
 import type { OpenService } from './open-service.js'
 import { SESSION_ENDED, ignore, ignoring } from '../app/api/ignored-errors.js'
 import { Log } from '../app/api/log.js'
@@ -226,7 +227,7 @@ export function reportingAfterAbort<Run extends { readonly held: boolean }>(
   context: ErrorContext,
   job: (signal: AbortSignal, run: Run) => unknown,
 ): (signal: AbortSignal, run: Run) => Promise<void> {
-  return async (signal, run) => {
+  return standingFor(job, async (signal, run) => {
     try {
       await job(signal, run)
     } catch (error) {
@@ -236,7 +237,7 @@ export function reportingAfterAbort<Run extends { readonly held: boolean }>(
       // Thrown again, so that a schedule stores the error in the record of its last run.
       if (signal.aborted) throw error
     }
-  }
+  })
 }
 
 /** True if the work has thrown only because it was told to stop. */

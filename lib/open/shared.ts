@@ -224,8 +224,8 @@ export class Shared<S extends Coordinator = Coordinator> {
    * @param name Any string of up to 1,024 characters.
    * @param options Required in the first call for a name in each process, because the options are
    *   not stored.
-   * @throws TypeError (`BAD_ARGUMENTS`) if the name or an option is invalid, or if the options are
-   *   missing.
+   * @throws TypeError (`BAD_ARGUMENTS`) if the name or an option is invalid, if the options are
+   *   missing, or if this process has another `interval` for the name.
    * @example
    * ```ts
    * import { open } from 'vivarium'
@@ -371,7 +371,7 @@ export class Shared<S extends Coordinator = Coordinator> {
       onError: (error: unknown) => this.#service.report(error, context),
     }
     const { cron } = checkSchedule(session, znodeName, expression, job, scheduleOptions)
-    checkNameIsFree({ session, path: `/schedules/${znodeName}`, cron })
+    checkNameIsFree({ session, path: `/schedules/${znodeName}`, job, cron })
     const reporting = reportingAfterAbort(this.#service, context, job)
     return inBackground(this.#service, context, (signal) =>
       schedule(session, znodeName, expression, reporting, { ...scheduleOptions, signal }),
@@ -468,7 +468,7 @@ export class Shared<S extends Coordinator = Coordinator> {
     checkFunction('a job', job)
     const service = this.#service
     const [znodeName, context] = [znodeNameOf(name), { kind: 'singleton', name } as const]
-    checkNameIsFree({ session: service.session, path: `/singletons/${znodeName}` })
+    checkNameIsFree({ session: service.session, path: `/singletons/${znodeName}`, job })
     const reporting = reportingAfterAbort(service, context, job)
     const onError = (error: unknown): void => service.report(error, context)
     return inBackground(service, context, (signal) =>
@@ -515,7 +515,7 @@ export class Shared<S extends Coordinator = Coordinator> {
     const service = this.#service
     const [znodeName, context] = [znodeNameOf(name), { kind: 'shards', name } as const]
     checkShards(znodeName, count, job)
-    checkNameIsFree({ session: service.session, path: `/shards/${znodeName}` })
+    checkNameIsFree({ session: service.session, path: `/shards/${znodeName}`, job })
     const reporting = reportingAfterAbort(service, context, job)
     const onError = (error: unknown): void => service.report(error, context)
     return inBackground(service, context, (signal) =>

@@ -104,7 +104,7 @@ inBoth(test, 'a second job with one name throws', async (t, { world, one, two, e
     t.throws(() => startJob(one), { code: 'BAD_ARGUMENTS', message: /has already started/ })
 })
 
-test('sessions of one process may repeat a schedule, but only with the same times', async (t) => {
+test('sessions of one process may repeat a job, but only with the same code and times', async (t) => {
   const { zk } = await services(t, 'replicas')
   const openAgain = async (): Promise<Shared> =>
     open({ session: await zk.replica.openSession(), onError: idle })
@@ -112,6 +112,15 @@ test('sessions of one process may repeat a schedule, but only with the same time
   for (const shared of [first, second]) shared.schedule('same', '0 8 * * *', idle)
   first.schedule('other', '0 8 * * *', idle)
   t.throws(() => second.schedule('other', '0 20 * * *', idle), { code: 'BAD_ARGUMENTS' })
+  for (const startJob of [
+    (shared: Shared, job: () => unknown) => shared.schedule('code', '0 8 * * *', job),
+    (shared: Shared, job: () => unknown) => shared.singleton('code', job),
+    (shared: Shared, job: () => unknown) => shared.shards('code', 1, job),
+  ]) {
+    startJob(first, () => 'carts')
+    t.throws(() => startJob(second, () => 'files'), { code: 'BAD_ARGUMENTS' })
+    t.notThrows(() => startJob(second, () => 'carts'))
+  }
   await first.drain()
   t.notThrows(() => second.schedule('other', '0 20 * * *', idle))
 })

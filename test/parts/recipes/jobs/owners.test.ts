@@ -25,12 +25,14 @@ test('a name in use is refused, unless to a copy of the job in another session',
   const { zk, other } = await oneVoter(t)
   const stopped = { stop: AbortSignal.abort() }
   const cron = new Cron('0 3 * * *', 'UTC')
-  const call = { session: zk, path: '/double', stop: new AbortController().signal, cron }
+  const call = { session: zk, path: '/double', job: tick, stop: new AbortController().signal, cron }
   for (const [name, first, second, isRefused] of [
     ['same', {}, {}, true],
     ['copy', {}, { session: other }, false],
     ['times', {}, { session: other, cron: new Cron('0 4 * * *', 'UTC') }, true],
     ['zone', {}, { session: other, cron: new Cron('0 3 * * *', 'CET') }, true],
+    ['function', {}, { session: other, job: untilAbort }, true],
+    ['bound', { job: tick.bind(null) }, { session: other, job: untilAbort.bind(null) }, true],
     ['old', stopped, {}, false],
     ['new', {}, stopped, false],
   ] as const) {

@@ -61,7 +61,7 @@ test('a job that returns keeps its owner, and does not start elsewhere', async (
 })
 
 test('a job that throws is reported, and starts again after a growing delay or elsewhere', async (t) => {
-  const { world, sessions } = await scene(t, { size: 1 })
+  const { world, sessions } = await scene(t)
   const [failure, errors] = [new Error('of the job'), [] as unknown[]]
   const onError = (error: unknown): void => void errors.push(error)
   const stop = new AbortController()
