@@ -29,7 +29,8 @@ interface Settings {
 /**
  * A store for express-rate-limit that counts the hits of all processes together, in place of
  * rate-limit-redis. Pass it as the option `store`. Each call of `rateLimit` needs its own object,
- * with its own path.
+ * with its own path. If a process has two values of `windowMs` for one path, hits fail with
+ * `BAD_ARGUMENTS`.
  *
  * A key's fixed window starts with its first hit, and keys may have any length. Every hit is
  * counted, also above the limit, so the store serves express-slow-down too.
@@ -76,6 +77,7 @@ export class RateLimitStore {
    */
   init({ windowMs }: Settings): void {
     this.#windowMs = windowMs
+    this.#hits.declareWindow(windowMs)
   }
 
   /**

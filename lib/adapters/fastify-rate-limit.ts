@@ -61,31 +61,57 @@ interface Settings {
   }
 }
 
+/**
+ * Names the limits of one registration of the plugin. Each process creates the same limits at its
+ * start, so their order tells equal ones apart. A limit that is created after the first request
+ * may be created again for each request, so it gets no counts of its own.
+ */
+class LimitNames {
+  isServing = false
+  readonly #counts = new Map<string, number>()
+
+  prefixOf(settings: Settings): string {
+    const name = nameOf(settings)
+    const text = JSON.stringify(name)
+    if (this.isServing || settings.routeInfo?.url !== undefined) return text
+    const earlier = this.#counts.get(text) ?? 0
+    this.#counts.set(text, earlier + 1)
+    return earlier === 0 ? text : JSON.stringify([...name, earlier])
+  }
+}
+
 class RouteStore implements FastifyStore {
   readonly #hits: Hits
   readonly #settings: Settings
+  readonly #names: LimitNames
   readonly #prefix: string
 
-  constructor(hits: Hits, settings: Settings) {
+  constructor(hits: Hits, settings: Settings, names: LimitNames) {
     this.#hits = hits
     this.#settings = settings
-    this.#prefix = JSON.stringify(nameOf(settings))
+    this.#names = names
+    this.#prefix = names.prefixOf(settings)
   }
 
   incr(key: string, callback: Callback, timeWindow: number, max: number): void {
-    callBack(this.#add(this.#prefix + key, timeWindow, max).then(countOf), callback)
+    callBack(this.#add(this.#keyOf(key), timeWindow, max).then(countOf), callback)
   }
 
   read(key: string, callback: Callback): void {
-    callBack(this.#hits.read(this.#prefix + key).then(countOf), callback)
+    callBack(this.#hits.read(this.#keyOf(key)).then(countOf), callback)
   }
 
   decr(key: string, callback: Callback): void {
-    callBack(this.#hits.subtract(this.#prefix + key).then(countOf), callback)
+    callBack(this.#hits.subtract(this.#keyOf(key)).then(countOf), callback)
   }
 
   child(settings: Settings): FastifyStore {
-    return new RouteStore(this.#hits, settings)
+    return new RouteStore(this.#hits, settings, this.#names)
+  }
+
+  #keyOf(key: string): string {
+    this.#names.isServing = true
+    return this.#prefix + key
   }
 
   async #add(key: string, windowMs: number, max: number): Promise<Window> {
@@ -104,13 +130,14 @@ class RouteStore implements FastifyStore {
 /**
  * Returns a store class for `@fastify/rate-limit` that counts the hits of all processes together,
  * in place of Redis. Pass it as the plugin's option `store`. Each registration of the plugin needs
- * its own path.
+ * its own path. If a process registers two values of `timeWindow` for one path, hits fail with
+ * `BAD_ARGUMENTS`.
  *
  * A key's fixed window starts with its first hit. `ban`, `continueExceeding` and
  * `exponentialBackoff` work, and `cache` has no effect. A route with its own `config.rateLimit` has
- * its own counts. Limits from `app.rateLimit(options)` or `app.createRateLimit(options)` have no
- * route, so they share their counts if `max` and `timeWindow` are equal. A `keyGenerator` can
- * separate them.
+ * its own counts. So has each limit that `app.rateLimit(options)` or `app.createRateLimit(options)`
+ * creates before the first hit. Processes identify it by `max`, `timeWindow` and the order of
+ * creation. A later one shares the counts of the first limit with its `max` and `timeWindow`.
  *
  * `increment: false` and `refund: true` work too. The store differs from the plugin's own in these
  * ways:
@@ -154,7 +181,8 @@ export function createStore(
   const hits = new Hits(session, path, options)
   return class extends RouteStore {
     constructor(settings: Settings) {
-      super(hits, settings)
+      super(hits, settings, new LimitNames())
+      if (typeof settings.timeWindow === 'number') hits.declareWindow(settings.timeWindow)
     }
   }
 }

@@ -4,6 +4,7 @@
  * their own, which may differ for each request.
  */
 import { createHash } from 'node:crypto'
+import { keepInterval } from '../recipes/limits/one-interval.js'
 import type { Store } from '../recipes/store/store.js'
 import { checkBoolean, checkOptions } from '../app/api/arguments.js'
 import { Backend, storeTtlOf } from './backend.js'
@@ -57,6 +58,8 @@ export class Hits {
    * so keep their order.
    */
   readonly #barriers = new Map<string | undefined, Promise<unknown>>()
+  /** The windows of the limits that use this object. A second one is a mistake. */
+  readonly #windowsMs = new Set<number>()
 
   constructor(
     session: SessionSource,
@@ -68,9 +71,15 @@ export class Hits {
     this.#backend = new Backend(session, path, options, options?.evict ?? true)
   }
 
+  /** Declares the window of a limit. Hits are refused if the path has two in this process. */
+  declareWindow(windowMs: number): void {
+    this.#windowsMs.add(windowMs)
+  }
+
   /** Counts a hit, and resolves with the key's window. */
   add(key: string, windowMs: number): Promise<Window> {
     return this.#backend.run((opened) => {
+      for (const each of this.#windowsMs) keepInterval(opened.session, opened.store.path, each)
       const storedKey = storedKeyOf(key)
       const add = (): Promise<Window> => this.#add(opened, storedKey, windowMs)
       const barrier = this.#barrierOf(storedKey)

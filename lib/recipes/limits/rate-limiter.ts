@@ -22,7 +22,7 @@ import type { Coordinator } from '../../app/session/coordinator.js'
 import { checkRecipeArgs } from '../common/call-lifecycle.js'
 import type { CallLimits, TimeoutOptions } from '../common/timeouts.js'
 import { EXTENSION, checkTimeoutOptions, withTimeout } from '../common/timeouts.js'
-import { checkPoints, shiftedPoints } from '../store/key-points.js'
+import { BLOCKED_POINTS, checkPoints, shiftedPoints } from '../store/key-points.js'
 import type { Consumption } from '../store/key-points.js'
 import type { Command } from '../store/key-commands.js'
 import { intervalChangeOf, pointsIn } from '../store/key-table.js'
@@ -30,6 +30,7 @@ import { PendingRead } from '../store/read-order.js'
 import type { ReaderCount } from '../store/shared-keys.js'
 import { perPath } from '../common/per-path.js'
 import { refuseSurplusArguments } from '../common/surplus-arguments.js'
+import { keepInterval } from './one-interval.js'
 import { PermitQueue } from './permit-queue.js'
 import type { LimiterConfig } from './permit-znodes.js'
 import { SharedKeys, checkKey, readKeys } from '../store/shared-keys.js'
@@ -46,9 +47,9 @@ export interface RateLimiterOptions {
    */
   readonly limit: number
   /**
-   * The length of the sliding window in ms, from 1 ms to 366 days. Use the same interval in all
-   * processes. After a change, `consume` applies the new interval to a key's earlier points too,
-   * unless all of them have expired before the key's next call.
+   * The length of the sliding window in ms, from 1 ms to 366 days. A process refuses a second
+   * interval for one path. If a later process has another one, `consume` applies it to a key's
+   * earlier points too, unless all of them have expired before the key's next call.
    */
   readonly interval: number
   /**
@@ -74,6 +75,15 @@ export const ANY_RATE: RateLimiterOptions = {
   limit: Number.MAX_SAFE_INTEGER,
   interval: 1,
   evict: false,
+}
+
+/**
+ * Returns the points that a key has used, from the result of `peek` with `ANY_RATE`. A block of
+ * the NestJS throttler has replaced the key's points.
+ */
+export function usedPointsOf({ remaining }: Consumption): number | 'blocked' {
+  const used = ANY_RATE.limit - remaining
+  return used >= BLOCKED_POINTS ? 'blocked' : used
 }
 
 /**
@@ -131,7 +141,8 @@ export class RateLimiter {
   /**
    * Creates the object, and sends no request. All processes that use the same path share the limit.
    *
-   * @throws TypeError (`BAD_ARGUMENTS`) if the path or an option is invalid.
+   * @throws TypeError (`BAD_ARGUMENTS`) if the path or an option is invalid, or this process has
+   *   another interval for the path.
    */
   constructor(session: Coordinator, path: string, options: RateLimiterOptions) {
     checkRecipeArgs(session, path)
@@ -144,6 +155,7 @@ export class RateLimiter {
     this.#rate = { path, limit, intervalMs: interval }
     this.#evicts = evict !== false
     this.#isAnyRate = options === ANY_RATE
+    if (!this.#isAnyRate) keepInterval(session, path, interval)
   }
 
   /**

@@ -94,6 +94,32 @@ test('a Fastify route counts refused hits with each option, and routes count apa
   t.deepEqual(await Promise.all([root, ...limits].map(hit)), ['1 10', '1 10', '1 10', '2 10'])
 })
 
+test('equal Fastify limits count apart, unless each request creates them again', async (t) => {
+  const zk = await (await world(t, { size: 1 })).join(1, { resume: true })
+  const settings = { routeInfo: {}, max: 1, timeWindow: 1 }
+  const start = (): FastifyStore[] => {
+    const root = new (createStore(zk, '/hits'))({})
+    return [root, root.child(settings), root.child(settings)]
+  }
+  const [[root, login, signup], [, , otherSignup]] = [start(), start()]
+  const counts = []
+  for (const store of [signup, login, otherSignup]) counts.push(await hit(store!))
+  while (counts.length < 5) counts.push(await hit(root!.child({ ...settings, max: 2 })))
+  t.deepEqual(counts, ['1 10', '1 10', '2 10', '1 10', '2 10'])
+})
+
+test('an adapter refuses hits if its path has two windows in one process', async (t) => {
+  const zk = await (await world(t, { size: 1 })).join(1, { resume: true })
+  const refusal = { code: 'BAD_ARGUMENTS', message: /interval of 1000 ms, not 2000 ms/ }
+  const [first, second, reused] = ['/a', '/a', '/b'].map((path) => new RateLimitStore(zk, path))
+  for (const store of [first!, reused!]) store.init({ windowMs: 1000 })
+  for (const store of [second!, reused!]) store.init({ windowMs: 2000 })
+  t.like(await first!.increment('k'), { totalHits: 1 })
+  for (const store of [second!, reused!]) await t.throwsAsync(store.increment('k'), refusal)
+  t.is(await hit(new (createStore(zk, '/c'))({ timeWindow: 1000 })), '1 10')
+  await t.throwsAsync(hit(new (createStore(zk, '/c'))({ timeWindow: 2000 })), refusal)
+})
+
 test('a decrement after a reset starts no window of express-rate-limit', async (t) => {
   const ensemble = await world(t, { size: 1 })
   const store = new RateLimitStore(await ensemble.join(1, { resume: true }), '/hits')

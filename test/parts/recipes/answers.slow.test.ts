@@ -501,7 +501,8 @@ test('a distant client that has missed its priority gets it again', async (t) =>
 test('a limiter that has asked for priority can still replace its log', async (t) => {
   const { world, sessions } = await scene(t)
   const end = world.now + 10_000
-  const rivals = [...sessions, ...sessions].map(async (session) => {
+  const others = sessions.slice(1)
+  const rivals = [...others, ...others, ...others].map(async (session) => {
     const limiter = new RateLimiter(session, '/rate', { limit: 1, interval: 1000 })
     while (world.now < end) await limiter.acquire()
   })

@@ -56,10 +56,9 @@ export const FASTIFY_RATE_LIMIT: Library<Settings, Call> = {
       const [ban, continueExceeding] = [random.pick([-1, 0, 2]), random.chance(0.2)]
       return { max, timeWindow, ban, continueExceeding, exponentialBackoff }
     }
-    // Intended: limits without a route share their counts if `max` and `timeWindow` are equal.
     const [manual, refunded] = [
       limitOf(1.5 * plan.unitMs, false),
-      limitOf(2.5 * plan.unitMs, false),
+      limitOf(1.5 * plan.unitMs, false),
     ]
     const settings = { global: limitOf(), one: limitOf(), two: limitOf(), manual, refunded }
     const stepOf = (worker: number, method: Call['method']): Step<Call> => {

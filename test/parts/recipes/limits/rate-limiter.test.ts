@@ -294,7 +294,7 @@ test('limiters share a count if their paths lead to the same znode, and only the
 
 test('the znodes live long enough after the interval was made longer', async (t) => {
   const { world, sessions } = await scene(t)
-  t.true(await new RateLimiter(sessions[0], '/rate', { limit: 2, interval: 1000 }).tryAcquire())
+  t.true(await new RateLimiter(sessions[2], '/rate', { limit: 2, interval: 1000 }).tryAcquire())
   const options = { limit: 2, interval: 60_000 }
   t.is(await drain(sessions[0], options), 1)
   await world.advance(15_000)

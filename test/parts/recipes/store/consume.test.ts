@@ -45,7 +45,10 @@ test('a key over its limit is refused without a write, until retryAfter has pass
 test('a shorter interval frees the points that are older than it', async (t) => {
   const { world, sessions } = await scene(t)
   await new RateLimiter(sessions[0], '/limits', { limit: 100, interval: 1e8 }).consume('k', 100)
-  const limiter = new RateLimiter(sessions[0], '/limits', { limit: 2, interval: 1000 })
+  const limiter = await new RateLimiter(sessions[1], '/limits', {
+    limit: 2,
+    interval: 1000,
+  }).ready()
   t.true(limiter.peek('k').retryAfter <= 1000)
   for (let call = 0; call < 4; call++) {
     await world.advance(1100)
@@ -56,13 +59,27 @@ test('a shorter interval frees the points that are older than it', async (t) => 
 test('a longer interval keeps a blocked key blocked', async (t) => {
   const { world, sessions } = await scene(t)
   await new RateLimiter(sessions[0], '/limits', { limit: 2, interval: 1000 }).consume('k', 2)
-  const limiter = new RateLimiter(sessions[0], '/limits', { limit: 2, interval: 5000 })
+  const limiter = new RateLimiter(sessions[1], '/limits', { limit: 2, interval: 5000 })
   const allowed = []
   for (let call = 0; call < 4; call++) {
     allowed.push((await limiter.consume('k')).allowed)
     await world.advance(2000)
   }
   t.deepEqual(allowed, [false, false, false, true])
+})
+
+test('a process has one interval for a path, until the first session has ended', async (t) => {
+  const [zk] = (await scene(t)).sessions
+  const first = await zk.replica.openSession()
+  await new RateLimiter(first, '/a/limits', { limit: 2, interval: 1000 }).consume('k')
+  const daily = { limit: 2, interval: 86_400_000 }
+  const refusal = { code: 'BAD_ARGUMENTS', message: /interval of 1000 ms, not 86400000 ms/ }
+  for (const session of [first, zk])
+    t.throws(() => new RateLimiter(session, '/a/limits', daily), refusal)
+  t.throws(() => new RateLimiter(zk.namespace('/a'), '/limits', daily), refusal)
+  t.notThrows(() => new RateLimiter(zk, '/a/limits', { limit: 9, interval: 1000 }))
+  await first.close()
+  t.like(await new RateLimiter(zk, '/a/limits', daily).consume('k'), { remaining: 0 })
 })
 
 test('refund and reset give points back, in the order of the calls', async (t) => {
