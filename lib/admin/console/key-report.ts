@@ -3,7 +3,7 @@
  * keys, because they may be secrets.
  */
 import type { Session } from '../../app/session/session.js'
-import { ANY_RATE, RateLimiter } from '../../recipes/limits/rate-limiter.js'
+import { ANY_RATE, RateLimiter, usedPointsOf } from '../../recipes/limits/rate-limiter.js'
 import { listKeysZnodes } from '../../recipes/store/key-znodes.js'
 import type { KeySetRef } from '../../recipes/store/key-znodes.js'
 import { Store } from '../../recipes/store/store.js'
@@ -42,13 +42,13 @@ export async function storeKeyReport(session: Session, query: Query): Promise<St
 export async function limitKeyReport(
   session: Session,
   query: Query,
-): Promise<{ readonly points: number; readonly expiresAt?: number }> {
+): Promise<{ readonly points: number | 'blocked'; readonly expiresAt?: number }> {
   const [path, key] = [query.required('path'), query.required('key')]
   const limiter = await limiterAt(session, path)?.ready({ timeout: WAIT_MS })
   const found = limiter?.peek(await limitKeyOf(limiter, key))
   if (found === undefined || found.remaining === ANY_RATE.limit) return { points: 0 }
   return {
-    points: ANY_RATE.limit - found.remaining,
+    points: usedPointsOf(found),
     expiresAt: session.clock.wall() + found.resetAfter,
   }
 }

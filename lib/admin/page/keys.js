@@ -70,7 +70,8 @@ function entry({ isFound, value, base64, typed, expiresAt }) {
 function consumption({ points, expiresAt }, reset) {
   if (points === 0 || expiresAt === undefined)
     return element('p', {}, 'The key has its whole limit.')
-  const text = `The key has used ${plural(points, 'point')}. It has its whole limit again `
+  const state = points === 'blocked' ? 'is blocked' : `has used ${plural(points, 'point')}`
+  const text = `The key ${state}. It has its whole limit again `
   return [element('p', {}, text, when(expiresAt), '.'), element('p', {}, reset)]
 }
 
@@ -82,7 +83,10 @@ function askToReset(parameters, { points }) {
   const act = () => write('DELETE', 'api/limit', parameters)
   return ask(
     {
-      title: `Give ${plural(points, 'point')} back to this key?`,
+      title:
+        points === 'blocked'
+          ? 'Unblock this key?'
+          : `Give ${plural(points, 'point')} back to this key?`,
       button: 'Reset',
       isDangerous: true,
       act,

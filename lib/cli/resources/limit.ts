@@ -4,13 +4,17 @@
  * program and is not stored, so the command shows the points used, not those remaining.
  */
 import { storedTextOf } from '../../admin/shown-text.js'
-import { ANY_RATE, RateLimiter } from '../../recipes/limits/rate-limiter.js'
+import { ANY_RATE, RateLimiter, usedPointsOf } from '../../recipes/limits/rate-limiter.js'
 import { SharedKeys } from '../../recipes/store/shared-keys.js'
 import { notFound } from './dispatch.js'
 import type { ResourceType, Resource } from './dispatch.js'
 import { pluralize, printList, printRecord, quoted } from './records.js'
 
-type Usage = { readonly key: string; readonly used: number; readonly resetAfterMs: number }
+type Usage = {
+  readonly key: string
+  readonly used: number | 'blocked'
+  readonly resetAfterMs: number
+}
 
 export const LIMIT: ResourceType = {
   noun: 'limit',
@@ -40,8 +44,8 @@ function limiterOf({ session, path }: Resource): Promise<RateLimiter> {
 }
 
 function usageOf(limiter: RateLimiter, key: string): Usage {
-  const { remaining, resetAfter } = limiter.peek(key)
-  return { key, used: ANY_RATE.limit - remaining, resetAfterMs: Math.ceil(resetAfter) }
+  const state = limiter.peek(key)
+  return { key, used: usedPointsOf(state), resetAfterMs: Math.ceil(state.resetAfter) }
 }
 
 /**
@@ -49,14 +53,15 @@ function usageOf(limiter: RateLimiter, key: string): Usage {
  * printed.
  */
 async function usageOfArgument(limiter: RateLimiter, shown: string): Promise<Usage> {
-  return usageOf(limiter, await storedTextOf(shown, (key) => usageOf(limiter, key).used > 0))
+  return usageOf(limiter, await storedTextOf(shown, (key) => usageOf(limiter, key).used !== 0))
 }
 
 async function allUsages(resource: Resource): Promise<Usage[]> {
   const limiter = await limiterOf(resource)
   const { rows } = SharedKeys.of(resource.session, resource.path, 'limits').copy.read()
   const usages = Array.from(rows.keys(), (key) => usageOf(limiter, key))
-  return usages.filter(({ used }) => used > 0).sort((left, right) => right.used - left.used)
+  const rankOf = ({ used }: Usage): number => (used === 'blocked' ? ANY_RATE.limit : used)
+  return usages.filter(({ used }) => used !== 0).sort((left, right) => rankOf(right) - rankOf(left))
 }
 
 async function reset(resource: Resource, shown: string): Promise<void> {
@@ -66,5 +71,6 @@ async function reset(resource: Resource, shown: string): Promise<void> {
   if (used === 0)
     throw notFound(`the key ${quoted(key)} has used no points of the limit ${quoted(name)}`)
   await limiter.reset(key)
-  output.result({ name, key, freed: used }, () => `gave back ${pluralize(used, 'point')}\n`)
+  const text = used === 'blocked' ? 'unblocked the key' : `gave back ${pluralize(used, 'point')}`
+  output.result({ name, key, freed: used }, () => `${text}\n`)
 }

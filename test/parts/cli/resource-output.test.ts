@@ -2,6 +2,7 @@
 // ensemble.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
+import { ThrottlerStore } from '../../../lib/adapters/nestjs-throttler.js'
 import type { Flags } from '../../../lib/cli/command.js'
 import { Failure } from '../../../lib/cli/failure.js'
 import { Output } from '../../../lib/cli/output.js'
@@ -264,6 +265,22 @@ test('the actions on a rate limit list the busiest key first, and give back poin
     'key           b\nused          0\nresetAfterMs  0\n',
     '{"key":"b","used":0,"resetAfterMs":0}',
   )
+})
+
+test('a key that the NestJS throttler has blocked is shown as blocked', async (t) => {
+  const { session, path, prints, resource } = await scene(t, LIMIT)
+  const store = new ThrottlerStore(await session.replica.openSession({ resume: true }), path)
+  for (const key of 'abb') await store.increment(key, 60_000, 1, 60_000, 'n')
+  const listing = resource()
+  await LIMIT.actions['list']!.run(listing, '', undefined)
+  t.regex(listing.output.lines.join(), /"b"] +blocked +\d{5}\n.*"a"] +1 +\d{5}\n$/)
+  await prints(
+    'reset ["n","b"]',
+    {},
+    'unblocked the key\n',
+    JSON.stringify({ name: 'x', key: '["n","b"]', freed: 'blocked' }),
+  )
+  t.like(await store.increment('b', 60_000, 1, 60_000, 'n'), { isBlocked: false })
 })
 
 test('the actions on settings say what they did, or why not', async (t) => {
