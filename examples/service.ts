@@ -48,7 +48,7 @@ async function serve(): Promise<void> {
   })
   console.log(`service ${id}: joined`)
   await zk.createPath(LAST_RUN)
-  const options = { validate: settings, initial: { intervalMs: 1000 } }
+  const options = { validate: isSettings, initial: { intervalMs: 1000 } }
   const config = new Config(zk, '/service/config', options)
   await config.ready()
   const job = (ending: AbortSignal, run: SingletonRun): Promise<never> => lead(config, ending, run)
@@ -59,9 +59,9 @@ async function serve(): Promise<void> {
   ])
 }
 
-function settings(value: unknown): Settings {
+function isSettings(value: unknown): value is Settings {
   const { intervalMs } = (value ?? {}) as Partial<Settings>
-  if (typeof intervalMs === 'number' && intervalMs >= 1) return { intervalMs }
+  if (typeof intervalMs === 'number' && intervalMs >= 1) return true
   throw new Error('settings are { intervalMs: number }')
 }
 

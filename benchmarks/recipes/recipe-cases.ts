@@ -236,7 +236,7 @@ export const CASES: Readonly<Record<string, Case>> = {
     },
   },
   'Config, concurrent updates': atOnce(async ({ recipes, zk, path }) => {
-    const config = new recipes.Config(zk, path, { validate: Number, initial: 0 })
+    const config = new recipes.Config(zk, path, { validate: Number.isFinite, initial: 0 })
     await config.update((value) => value + 1)
     config.close()
   }),

@@ -13,16 +13,14 @@ interface Settings {
   readonly greeting: string
 }
 
-/** Validates the settings. A `parse` of zod or a similar library also works. */
-function settings(value: unknown): Settings {
-  const isObject = typeof value === 'object' && value !== null && 'greeting' in value
-  if (isObject && typeof value.greeting === 'string') return { greeting: value.greeting }
-  throw new Error('settings are { greeting: string }')
+/** A schema of zod or a similar library also works. */
+function isSettings(value: unknown): value is Settings {
+  return typeof (value as Partial<Settings> | null)?.greeting === 'string'
 }
 
 if (isWorker) {
   const zk = await join({ dir, size: 3, resume: true })
-  const options = { validate: settings, initial: { greeting: 'hello' } }
+  const options = { validate: isSettings, initial: { greeting: 'hello' } }
   const config = new Config(zk, '/service/settings', options)
   await config.ready()
   const server = createServer((request, response) => {

@@ -8,6 +8,7 @@ import { Hits } from './hits.js'
 import type { HitsOptions, Window } from './hits.js'
 import { libraryNow } from './peer.js'
 import type { SessionSource } from './target.js'
+import { refuseSurplusArguments } from '../app/api/surplus-arguments.js'
 
 /** The options of {@link RateLimitStore}: `maxKeys`, `evict`, `timeout` and `consistency`. */
 export type RateLimitStoreOptions = HitsOptions & ConsistencyOptions
@@ -116,3 +117,7 @@ export class RateLimitStore {
 function hitsOf({ count, leftMs }: Window): ClientHits {
   return { totalHits: count, resetTime: dateOf(libraryNow() + leftMs) }
 }
+
+refuseSurplusArguments(RateLimitStore.prototype, {
+  rejecting: ['increment(key)', 'decrement(key)', 'get(key)', 'resetKey(key)'],
+})

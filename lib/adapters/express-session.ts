@@ -16,6 +16,7 @@ import type { BackendOptions, ConsistencyOptions } from './backend.js'
 import { libraryNow, loadPeer } from './peer.js'
 import type { Foreign } from './peer.js'
 import type { SessionSource } from './target.js'
+import { refuseSurplusArguments } from '../app/api/surplus-arguments.js'
 
 /**
  * The options of {@link SessionStore}. A full store refuses new logins, and never evicts existing
@@ -368,3 +369,16 @@ function loginOf(entry: StoreEntry<Login> | undefined): Login | null {
   if (login.cookie?.expires) login.cookie.expires = dateOf(libraryNow() + entry.ttl).toISOString()
   return login
 }
+
+// A caller that passes a callback would not see a rejection.
+refuseSurplusArguments(SessionStore.prototype, {
+  throwing: [
+    'get(id, callback)',
+    'set(id, session, callback)',
+    'touch(id, session, callback)',
+    'destroy(id, callback)',
+    'all(callback)',
+    'length(callback)',
+    'clear(callback)',
+  ],
+})

@@ -9,6 +9,7 @@ import type { BackendOptions, ConsistencyOptions } from './backend.js'
 import { KeyvCache } from './keyv-cache.js'
 import type { Foreign } from './peer.js'
 import type { SessionSource } from './target.js'
+import { refuseSurplusArguments } from '../app/api/surplus-arguments.js'
 
 /** The options of {@link KeyvStore}. */
 export interface KeyvStoreOptions extends BackendOptions, ConsistencyOptions {
@@ -272,3 +273,15 @@ export class KeyvStore extends EventEmitter {
     this.#isWarned = true
   }
 }
+
+refuseSurplusArguments(KeyvStore.prototype, {
+  rejecting: [
+    'get(key)',
+    'getMany(keys)',
+    'has(key)',
+    'hasMany(keys)',
+    'set(key, value, ttl)',
+    'setMany(entries)',
+    'delete(key)',
+  ],
+})

@@ -9,8 +9,8 @@ import { checkText } from '../app/api/short-name.js'
 import { copyValue, encodeValue } from '../app/api/value-text.js'
 import { RememberedOptions } from './remembered-options.js'
 import type { Declaration } from './remembered-options.js'
-import { checkValidator, validated } from './validation.js'
-import type { ValidateOptions } from './validation.js'
+import { checkValidator, validated } from '../recipes/state/validation.js'
+import type { ValidateOptions } from '../recipes/state/validation.js'
 
 type Fields = Readonly<Record<string, unknown>>
 

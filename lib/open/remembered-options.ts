@@ -3,7 +3,7 @@
  * name's object was garbage-collected (named-objects.ts). Names can come from user data, so the
  * memory is bounded, and names with equal options share one set.
  */
-import type { ValidateOptions } from './validation.js'
+import type { ValidateOptions } from '../recipes/state/validation.js'
 
 /** The maximum number of distinct sets of options. Each can keep a schema or a closure alive. */
 const SETS_MAX = 1000

@@ -4,7 +4,7 @@
  */
 import { namedPath } from '../recipes/common/named-paths.js'
 import type { TimeoutOptions } from '../recipes/common/timeouts.js'
-import { refuseSurplusArguments } from '../recipes/common/surplus-arguments.js'
+import { refuseSurplusArguments } from '../app/api/surplus-arguments.js'
 import { RateLimiter } from '../recipes/limits/rate-limiter.js'
 import type { RateLimiterOptions } from '../recipes/limits/rate-limiter.js'
 import type { Consumption } from '../recipes/store/key-points.js'

@@ -3,7 +3,6 @@
  * program gets it. Reading never writes the initial value, so a name that was never set has no
  * znode.
  */
-import { isDeepStrictEqual } from 'node:util'
 import { withoutContext } from '../app/api/caller-context.js'
 import { codeOf, isPromise } from '../core/base/kind.js'
 import { parentOf } from '../core/protocol/path.js'
@@ -18,20 +17,20 @@ import { peekStat } from '../recipes/common/reads.js'
 import { abortable } from '../recipes/common/requests.js'
 import { checkTimeoutOptions, withTimeout } from '../recipes/common/timeouts.js'
 import type { TimeoutOptions } from '../recipes/common/timeouts.js'
-import { refuseSurplusArguments } from '../recipes/common/surplus-arguments.js'
+import { refuseSurplusArguments } from '../app/api/surplus-arguments.js'
 import { Config, TEXT_OF } from '../recipes/state/config.js'
 import type { InternalConfigOptions } from '../recipes/state/config.js'
 import { copierOf } from '../recipes/state/own-copies.js'
 import type { Copier } from '../recipes/state/own-copies.js'
 import { preserving } from '../recipes/state/preserve-fields.js'
-import { storedForm } from '../recipes/state/stored-form.js'
+import { checkSecondPass, storedForm } from '../recipes/state/stored-form.js'
 import { listening, untilAborted } from './background.js'
 import type { Running } from './background.js'
-import { withInitialFields } from './initial-fields.js'
+import { checkInitialFields, filled } from '../recipes/state/initial-fields.js'
 import type { Check, Created } from './named-objects.js'
 import type { OpenService } from './open-service.js'
-import { asStored, checkSecondPass } from './validation.js'
-import type { ValidateOptions, Validator } from './validation.js'
+import { asStored, schemaOf } from '../recipes/state/validation.js'
+import type { ValidateOptions, Validator } from '../recipes/state/validation.js'
 
 /** The options of {@link Shared.settings}: the initial value, and validation. */
 export interface SettingsOptions<T, V = Validator<T>> extends ValidateOptions<T, V> {
@@ -57,27 +56,6 @@ class Checked<T> {
     const text = encodeValue(input, bytesMax)
     this.text = text
     this.copy = copierOf(() => check(decodeValue(text)))
-  }
-}
-
-/**
- * Adds the missing fields of `initial` to a stored value.
- *
- * @returns `undefined` if none is missing, or if `validate` refuses the result, as it may for
- *   another variant of a union.
- */
-function filled<T>(
-  stored: unknown,
-  initial: Checked<T>,
-  check: Check<T>,
-): { readonly checked: Checked<T>; readonly field: string } | undefined {
-  let field: string | undefined
-  const whole = withInitialFields(stored, decodeValue(initial.text), (path) => (field ??= path))
-  try {
-    return field === undefined ? undefined : { checked: new Checked(whole, check, Infinity), field }
-    // oxlint-disable-next-line errors/named-catch -- a program's `validate` can throw anything
-  } catch {
-    return undefined
   }
 }
 
@@ -150,13 +128,13 @@ export class SharedSettings<T = unknown, Input = T> {
     const validate = (value: unknown): Checked<T> => {
       if (value instanceof Checked) return value as Checked<T>
       const isEmpty = value === null && session.local.existsSync(path)?.dataLength === 0
-      return isEmpty
-        ? initial
-        : (filled(value, initial, check)?.checked ?? new Checked(value, check))
+      if (isEmpty) return initial
+      const whole = filled(value, decodeValue(initial.text), check)
+      return whole ? new Checked(whole.value, check, Infinity) : new Checked(value, check)
     }
     const options: InternalConfigOptions<Checked<T>> = {
       initial,
-      validate,
+      validate: schemaOf(validate),
       [TEXT_OF]: ({ text }) => text,
     }
     const config = new Config<Checked<T>, Coordinator>(session, path, options)
@@ -272,7 +250,7 @@ export class SharedSettings<T = unknown, Input = T> {
    * ```
    */
   update(change: (value: T) => Input | Promise<Input>, options?: TimeoutOptions): Promise<T> {
-    const { service, config, initial, check } = this.#parts
+    const { service, config, initial, check, hasValidator } = this.#parts
     const target = { session: service.session, path: this.path, validate: check }
     return service.write(this.#parts.context, this.path, options, async (effective) => {
       checkTimeoutOptions(effective)
@@ -281,7 +259,7 @@ export class SharedSettings<T = unknown, Input = T> {
       let awaited: string | undefined = 'earlier writes of this session or for a response'
       const limited = (old: Checked<T>, signal?: AbortSignal): Checked<T> | Promise<Checked<T>> => {
         const value = old.copy()
-        checkSecondPass(check, value)
+        if (hasValidator) checkSecondPass(check, decodeValue(old.text))
         const complete = preserving(
           target,
           old === initial ? undefined : decodeValue(old.text),
@@ -291,7 +269,7 @@ export class SharedSettings<T = unknown, Input = T> {
           awaited = undefined
           checkUpdateResult(this.path, next)
           const checked = this.#toWrite(next, complete)
-          checkSecondPass(check, checked.copy())
+          if (hasValidator) checkSecondPass(check, decodeValue(checked.text))
           return checked
         }
         awaited = 'the function of the update'
@@ -337,11 +315,8 @@ export class SharedSettings<T = unknown, Input = T> {
     const whole = hasValidator && complete ? complete(value, written) : written
     // The error of `validate` comes before that of the size.
     const checked = new Checked(whole, check, hasValidator ? Infinity : undefined)
-    const read = filled(whole, initial, check)
-    if (read === undefined || isDeepStrictEqual(read.checked.copy(), checked.copy())) return checked
-    throw badArguments(
-      `the value for ${this.path} lacks the field ${describe(read.field)}, which readers would get from 'initial'. Give it a value, or null`,
-    )
+    checkInitialFields(this.path, whole, decodeValue(initial.text), check)
+    return checked
   }
 }
 

@@ -5,7 +5,7 @@
 import { checkFunction } from '../app/api/arguments.js'
 import { namedPath } from '../recipes/common/named-paths.js'
 import type { TimeoutOptions } from '../recipes/common/timeouts.js'
-import { refuseSurplusArguments } from '../recipes/common/surplus-arguments.js'
+import { refuseSurplusArguments } from '../app/api/surplus-arguments.js'
 import { storedForm } from '../recipes/state/stored-form.js'
 import { Topic } from '../recipes/topic/topic.js'
 import { fromLine, toLine } from '../recipes/topic/topic-messages.js'

@@ -16,7 +16,7 @@ import type { LockHandle } from '../recipes/common/ownership.js'
 import { abortable } from '../recipes/common/requests.js'
 import { tolerateBlockedThreads } from '../recipes/common/timeouts.js'
 import type { TimeoutOptions } from '../recipes/common/timeouts.js'
-import { refuseSurplusArguments } from '../recipes/common/surplus-arguments.js'
+import { refuseSurplusArguments } from '../app/api/surplus-arguments.js'
 import { checkNameIsFree } from '../recipes/jobs/duplicate-names.js'
 import { SCHEDULE_OPTIONS, checkSchedule, schedule } from '../recipes/jobs/schedule.js'
 import type { ScheduleOptions } from '../recipes/jobs/schedule.js'
@@ -43,7 +43,7 @@ import type { SettingsOptions } from './shared-settings.js'
 import { SharedStore } from './shared-store.js'
 import type { SharedStoreOptions } from './shared-store.js'
 import { SharedTopic } from './shared-topic.js'
-import type { InputOf, OutputOf, ValidateOptions, Validator } from './validation.js'
+import type { InputOf, OutputOf, ValidateOptions, Validator } from '../recipes/state/validation.js'
 
 /**
  * The garbage collector cannot take this many of the most recently used settings objects. So a

@@ -15,6 +15,7 @@ import type * as Recipes from '../../lib/recipes/index.js'
 import { freePorts } from '../support.js'
 import { BUILD, load, tenant, vivarium } from './context-scene.js'
 import type { Kind, RealScene, VirtualScene } from './context-scene.js'
+import { schema } from '../schema.js'
 
 const recipes: typeof Recipes = await load('lib/recipes/index')
 const { Cache, Config, ConfigSet, GroupMembership, PersistentEphemeral, Queue, Store } = recipes
@@ -317,7 +318,7 @@ export const VIRTUAL_ROWS: readonly Row<VirtualScene>[] = [
   {
     of: 'Store.update SharedStore.update Config.update SharedSettings.update',
     async give({ zk, shared, other }, _, store, named, config, settings) {
-      const options = { initial: 0, validate: asIs }
+      const options = { initial: 0, validate: schema(asIs) }
       await new Store(zk, '/store').update(
         'k',
         overtaken(store, () => new Store(other.zk, '/store').set('k', 9)),
@@ -357,7 +358,10 @@ export const VIRTUAL_ROWS: readonly Row<VirtualScene>[] = [
         'maker',
         () =>
           [
-            new Store(zk, `/${name}`, { validate: strict(validate) }).on('invalid', invalid),
+            new Store(zk, `/${name}`, { validate: schema(strict(validate)) }).on(
+              'invalid',
+              invalid,
+            ),
             shared.queue(name, { validate: () => named() ?? true }),
             shared.topic(name, {
               validate: { '~standard': { validate: (value: unknown) => schema() ?? { value } } },
@@ -373,7 +377,7 @@ export const VIRTUAL_ROWS: readonly Row<VirtualScene>[] = [
     of: 'StoreEvents.change StoreEvents.invalid StoreOptions.validate SharedStore.onChange',
     give({ zk, shared }, _, change, invalid, validate, named) {
       shared.store('one').onChange(named)
-      return new Store(zk, '/stores/one', { validate: strict(validate) })
+      return new Store(zk, '/stores/one', { validate: schema(strict(validate)) })
         .on('change', change)
         .on('invalid', invalid)
         .ready()
@@ -387,7 +391,7 @@ export const VIRTUAL_ROWS: readonly Row<VirtualScene>[] = [
   {
     of: 'ConfigOptions.validate ConfigEvents.change ConfigEvents.invalid ConfigEvents.resume ConfigEvents.end SharedSettings.onChange',
     async give({ zk, shared }, _, validate, change, invalid, resume, end, named) {
-      const config = new Config(zk, '/settings/one', { validate: strict(validate) })
+      const config = new Config(zk, '/settings/one', { validate: schema(strict(validate)) })
       config.on('change', change).on('invalid', invalid).on('resume', resume).on('end', end)
       ;(await shared.settings('one', { initial: 0 })).onChange(named)
     },

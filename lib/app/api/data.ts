@@ -89,7 +89,7 @@ function decodeJson(path: string, data: Uint8Array | undefined): unknown {
 }
 
 /** Uses no recursion, because JSON.parse accepts deeper nesting than the call stack does. */
-export function deepFreeze(root: unknown): unknown {
+function deepFreeze(root: unknown): unknown {
   const open: unknown[] = [root]
   while (open.length > 0) {
     const value = open.pop()

@@ -7,6 +7,7 @@ import type { AnySessionId } from '../../core/protocol/stat.js'
 import { badArguments } from './arguments.js'
 import { op, versionOf } from './op.js'
 import type { CreateOpOptions, Op } from './op.js'
+import { refuseSurplusArguments } from './surplus-arguments.js'
 
 /** The options of a transaction's `commit`. */
 interface CommitOptions {
@@ -87,3 +88,13 @@ export class Transaction<Id extends AnySessionId = number> {
     return this
   }
 }
+
+refuseSurplusArguments(Transaction.prototype, {
+  rejecting: ['commit(options)'],
+  throwing: [
+    'create(path, data, options)',
+    'delete(path, version)',
+    'setData(path, data, version)',
+    'check(path, version)',
+  ],
+})

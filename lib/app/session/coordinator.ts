@@ -52,6 +52,7 @@ import type { EventsOf, SessionState } from './lifecycle/session-events.js'
 import type { RemoveWatchesOptions, WatchMode, WatchOptions } from './watches/session-watches.js'
 import type { TreeAccess } from './calls/tree-access.js'
 import { iterateEvents, removeWatches } from './calls/watch-calls.js'
+import { refuseSurplusArguments } from '../api/surplus-arguments.js'
 
 /**
  * The data of a znode: a string, which is stored as UTF-8, or bytes. At most 1 MiB. Bytes are
@@ -875,3 +876,25 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
 }
 
 Object.defineProperty(Coordinator.prototype, MARK, { value: true })
+
+refuseSurplusArguments(Coordinator.prototype, {
+  rejecting: [
+    'create(path, data, options)',
+    'delete(path, version, options)',
+    'setData(path, data, version, options)',
+    'setACL(path, acl, version, options)',
+    'multi(ops, options)',
+    'removeWatches(path, listener, options)',
+    'sync(path, options)',
+    'nextSession(options)',
+    'close(options)',
+    'drain(options)',
+  ],
+  throwing: [
+    'namespace(path)',
+    'watch(path, options)',
+    'once(name, listener)',
+    'on(name, listener)',
+    'off(name, listener)',
+  ],
+})

@@ -73,10 +73,7 @@ async function set(
 ): Promise<void> {
   // Accept any value and ignore the event `invalid`, so that an invalid stored value can be
   // replaced.
-  const config = new Config(session, path, { validate: (each) => each }).on(
-    'invalid',
-    () => undefined,
-  )
+  const config = new Config(session, path, { validate: () => true }).on('invalid', () => undefined)
   const version = await config.set(value)
   output.result({ name, version }, () => `stored the settings ${quoted(name)}\n`)
 }

@@ -18,7 +18,8 @@ const ENTRIES_MAX = 20
 const OBJECTS_MAX = 100
 /**
  * The only fields that are shown of an object without a message. Others can hold secrets: the
- * response of an HTTP client refers to the headers of its request.
+ * response of an HTTP client refers to the headers of its request. So can the result of `toString`,
+ * as that of a URL does.
  */
 const SHOWN_FIELDS = ['code', 'status', 'statusCode', 'statusText', 'errors', 'cause']
 
@@ -33,6 +34,7 @@ export function explain(thrown: unknown): string {
 
 function textOf(value: unknown, depth: number, seen: Set<object>): string {
   try {
+    if (typeof value === 'function') return 'a function'
     if (typeof value !== 'object' || value === null) {
       return cut(String(value), depth === 0 ? TEXT_UNITS_MAX : INNER_UNITS_MAX)
     }
@@ -45,7 +47,7 @@ function textOf(value: unknown, depth: number, seen: Set<object>): string {
     if (typeof message !== 'string') return objectText(value, inner)
     return errorText(value, message, inner, depth === 0 ? TEXT_UNITS_MAX : INNER_UNITS_MAX)
   } catch {
-    // A proxy or a `toString` has thrown.
+    // A proxy has thrown.
     return '(unreadable)'
   }
 }
@@ -72,21 +74,9 @@ function errorText(
 
 function objectText(value: object, inner: (part: unknown) => string): string {
   if (ArrayBuffer.isView(value)) return `(${value.byteLength} bytes)`
-  const own = ownText(value)
   const keys = SHOWN_FIELDS.filter((key) => read(value, key) !== undefined)
-  if (keys.length === 0) return cut(own ?? 'an object without a message', TEXT_UNITS_MAX)
-  const entries = `{ ${keys.map((key) => `${key}: ${inner(read(value, key))}`).join(', ')} }`
-  return own === undefined ? entries : `${cut(own, INNER_UNITS_MAX)} ${entries}`
-}
-
-/** Returns the result of the object's `toString`; `undefined` if that says nothing. */
-function ownText(value: { toString(): string }): string | undefined {
-  try {
-    const text = String(value)
-    return text === '[object Object]' ? undefined : text
-  } catch {
-    return undefined
-  }
+  if (keys.length === 0) return 'an object without a message'
+  return `{ ${keys.map((key) => `${key}: ${inner(read(value, key))}`).join(', ')} }`
 }
 
 function listOf<T>(values: readonly T[], show: (value: T) => string): string {

@@ -2,6 +2,8 @@
  * Checks the kind of values from outside without `instanceof`. Jest and jsdom give tests their own
  * globals, and a program may contain two copies of this package.
  */
+import { explain } from './explanation.js'
+
 export function isBytes(value: unknown): value is Uint8Array {
   if (!ArrayBuffer.isView(value) || !(Symbol.toStringTag in value)) return false
   return value[Symbol.toStringTag] === 'Uint8Array'
@@ -14,7 +16,7 @@ export function isError(value: unknown): value is Error {
 
 /** Describes any thrown value. */
 export function reasonOf(thrown: unknown): string {
-  return isError(thrown) ? thrown.message : String(thrown)
+  return isError(thrown) ? thrown.message : explain(thrown)
 }
 
 /** The `code` property by which Node and this library distinguish errors. */

@@ -16,6 +16,7 @@ import type { Stat } from '../common/persistent-watch.js'
 import { withParent } from '../common/parents.js'
 import { awaitState } from '../common/wait-for.js'
 import { checkRecipeArgs, quiet, trackWrite } from '../common/call-lifecycle.js'
+import { checkArgumentCount, refuseSurplusArguments } from '../../app/api/surplus-arguments.js'
 
 const log = new Log('group')
 
@@ -71,6 +72,7 @@ export class Barrier {
    * @throws TypeError (`BAD_ARGUMENTS`) if the session or the path is invalid.
    */
   constructor(session: Coordinator, path: string) {
+    checkArgumentCount('new Barrier(session, path)', arguments)
     checkRecipeArgs(session, path)
     this.path = path
     this.#session = session
@@ -195,3 +197,7 @@ function logWaiting(path: string, { ephemeralOwner }: Stat): void {
   const orEnd = ephemeralOwner === 0 ? '' : `, or for the end of ${sessionName(ephemeralOwner)}`
   log.debug('%s: the barrier is closed, so a call waits for open()%s', path, orEnd)
 }
+
+refuseSurplusArguments(Barrier.prototype, {
+  rejecting: ['close(options)', 'open(options)', 'wait(options)'],
+})

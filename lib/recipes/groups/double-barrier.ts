@@ -33,6 +33,7 @@ import { EXTENT, WaitingMembers, READY, roundOf } from './waiting-members.js'
 import type { Round } from './waiting-members.js'
 import { LABEL } from '../common/znode-names.js'
 import { withReserve } from '../common/reserve.js'
+import { refuseSurplusArguments } from '../../app/api/surplus-arguments.js'
 
 const log = new Log('group')
 
@@ -362,3 +363,7 @@ function deleted({ path }: OwnContender): Error {
     message: `the znode ${path} of this double barrier member was deleted`,
   })
 }
+
+refuseSurplusArguments(DoubleBarrier.prototype, {
+  rejecting: ['enter(options)', 'leave(options)'],
+})

@@ -21,6 +21,7 @@ import { inSessions } from '../common/session-lifecycle.js'
 import { waitFor } from '../common/wait-for.js'
 import { ResumableObject } from '../common/resumable-object.js'
 import type { RecipeIdentity } from '../common/resumable-object.js'
+import { refuseSurplusArguments } from '../../app/api/surplus-arguments.js'
 
 const log = new Log('group')
 
@@ -264,3 +265,7 @@ export class PersistentMembership {
     }
   }
 }
+
+refuseSurplusArguments(Membership.prototype, {
+  rejecting: ['update(metadata, options)'],
+})

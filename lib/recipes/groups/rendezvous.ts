@@ -15,6 +15,7 @@ import { withParent } from '../common/parents.js'
 import { awaitState } from '../common/wait-for.js'
 import { checkRecipeArgs, quiet, trackWrite } from '../common/call-lifecycle.js'
 import { replaceData } from '../common/requests.js'
+import { checkArgumentCount, refuseSurplusArguments } from '../../app/api/surplus-arguments.js'
 
 const log = new Log('group')
 
@@ -82,6 +83,7 @@ export class Rendezvous {
    * @throws TypeError (`BAD_ARGUMENTS`) if the session or the path is invalid.
    */
   constructor(session: Coordinator, path: string) {
+    checkArgumentCount('new Rendezvous(session, path)', arguments)
     checkRecipeArgs(session, path)
     this.path = path
     this.#session = session
@@ -166,3 +168,7 @@ export class Rendezvous {
     return { data, token: stat.mzxid }
   }
 }
+
+refuseSurplusArguments(Rendezvous.prototype, {
+  rejecting: ['offer(data, options)', 'wait(options)'],
+})

@@ -27,6 +27,7 @@ import { LocksOrder } from './locks-order.js'
 import { isReader, ReadWriteLock, READ_WRITE_RULE } from './read-write-lock.js'
 import { abortable } from '../common/requests.js'
 import { log } from './lock-log.js'
+import { checkArgumentCount, refuseSurplusArguments } from '../../app/api/surplus-arguments.js'
 
 /** A client tries at most this often to read all requests as of one moment. */
 const QUERY_ROUNDS_MAX = 8
@@ -147,6 +148,7 @@ export class Locks<S extends Coordinator = DefaultSession> {
    * @throws TypeError (`BAD_ARGUMENTS`) if the session or the path is invalid.
    */
   constructor(session: S, path: string) {
+    checkArgumentCount('new Locks(session, path)', arguments)
     checkRecipeArgs(session, path)
     this.path = path
     this.#session = session
@@ -388,3 +390,7 @@ function toRequest(rawName: unknown, rest: readonly unknown[]): LockRequest {
 function unsupported(message: string): DOMException {
   return new DOMException(message, 'NotSupportedError')
 }
+
+refuseSurplusArguments(Locks.prototype, {
+  rejecting: ['request(name, options, run)', 'query(options)'],
+})

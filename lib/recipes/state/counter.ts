@@ -25,7 +25,7 @@ import { Deferred } from '../../app/api/deferred.js'
 import { microtask } from '../../app/api/microtask.js'
 import { perPath } from '../common/per-path.js'
 import { maskedAclError } from '../common/inherited-acl.js'
-import { refuseSurplusArguments } from '../common/surplus-arguments.js'
+import { checkArgumentCount, refuseSurplusArguments } from '../../app/api/surplus-arguments.js'
 import { addThroughQueue, fetchIsContended, isContended, writersOf } from './counter-queue.js'
 import type { Count } from './counter-queue.js'
 
@@ -96,6 +96,7 @@ export class Counter {
    * @throws TypeError (`BAD_ARGUMENTS`) for an invalid path.
    */
   constructor(session: Coordinator, path: string) {
+    checkArgumentCount('new Counter(session, path)', arguments)
     checkRecipeArgs(session, path)
     this.path = path
     this.#session = session

@@ -11,6 +11,7 @@ import { refusalError } from '../../app/api/refusal.js'
 import { ignore } from '../../app/api/ignored-errors.js'
 import { isDate, isDeepStrictEqual, isMap, isSet } from '../../app/api/value-kinds.js'
 import { copyValue, encodeValue } from '../../app/api/value-text.js'
+import { isSameResult } from './stored-form.js'
 
 interface UpdateContext {
   readonly path: string
@@ -70,7 +71,7 @@ export function preserving(
     const read = (value: unknown): unknown => tryCopy(validate(tryCopy(value)))
     const wanted = read(plain)
     const isClear = whole !== undefined && !movesHidden(parts, partsOf(next, plain))
-    if (isClear && isSame(read(whole), wanted)) return whole
+    if (isClear && isSameResult(wanted, read(whole), () => read(plain))) return whole
     throw refusal(path, "its result has no clear place for stored data that 'validate' leaves out")
   }
 }

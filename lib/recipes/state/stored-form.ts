@@ -5,33 +5,34 @@
  * may be random. So this file looks for a form between the two that gives readers the same result.
  */
 import { isBytes } from '../../core/base/kind.js'
-import { badArguments } from '../../app/api/arguments.js'
+import { badArguments, describe } from '../../app/api/arguments.js'
 import { isDate, isDeepStrictEqual, isMap, isSet } from '../../app/api/value-kinds.js'
 import { copyValue } from '../../app/api/value-text.js'
 import { isPlainObject, ownCopy } from './own-copies.js'
-
-type Parse = (value: unknown) => unknown
+import type { Parse } from './validation.js'
 
 /** A result of a schema that is nested more deeply may be circular. */
 const DEPTH_MAX = 500
+/** How often `isRandom` tries to run a schema twice within one millisecond. */
+const COMPARISONS_MAX = 8
 
 /**
  * Validates a value, and returns what to store.
  *
  * @param input The value as a reader would get it. It is not modified.
  * @throws The error of `validate`.
- * @throws TypeError (`BAD_ARGUMENTS`) if readers would get different results.
+ * @throws TypeError (`BAD_ARGUMENTS`) if the result has a random part that cannot be stored, or if
+ *   it is unknown whether the schema strips a field.
  */
 export function storedForm(validate: Parse, input: unknown): unknown {
   const output = validate(ownCopy(input))
   if (isDeepStrictEqual(output, input)) return input
   let hasInstance = false
   const wanted = dataOf(output, () => (hasInstance = true))
-  // Without a comparison, no field is known to be unnecessary.
-  if (wanted === undefined) return input
+  if (wanted === undefined) return checkedAsRead(validate, input)
   // An instance may have fields that its `toJSON` omits, so each field that was read must stay.
   const preferred = hasInstance
-    ? [() => withAddedFields(partsRead(validate, input), wanted)]
+    ? [() => withAddedFields(partsRead(validate, input), wanted, wanted)]
     : [() => inShapeOf(wanted, input, true), () => inShapeOf(wanted, input, false), () => wanted]
   for (const candidate of [...preferred, () => partsRead(validate, input), () => input]) {
     try {
@@ -42,9 +43,112 @@ export function storedForm(validate: Parse, input: unknown): unknown {
       // The schema refuses this form, so the next one is tried.
     }
   }
+  const form = withKeptDefaults(validate, input, wanted)
+  if (!isRandom(() => dataOf(validate(ownCopy(form))))) return form
   throw badArguments(
     "'validate' gives another result each time, and does not accept that result unchanged, so readers would get different values. Pass a value for each field with a random default",
   )
+}
+
+/**
+ * Checks that `validate` is idempotent for this value. `update` stores a value that is derived from
+ * a result of `validate`, and the next read validates that value again. A conversion such as
+ * "multiply by 100" would then be applied twice.
+ *
+ * @throws The error of `validate` in the first pass.
+ * @throws TypeError (`BAD_ARGUMENTS`) if the second pass changes or refuses the result.
+ */
+export function checkSecondPass(validate: Parse, stored: unknown): void {
+  const read = (value: unknown): unknown => dataOf(validate(ownCopy(value)))
+  const first = read(stored)
+  try {
+    const second = read(isBytes(first) ? first : copyValue(first, Infinity))
+    if (first !== undefined && isSameResult(first, second, () => read(stored))) return
+    // oxlint-disable-next-line errors/named-catch -- a program's `validate` can throw anything
+  } catch {
+    // The error below has the advice.
+  }
+  throw badArguments(
+    "update needs a 'validate' that leaves its own result unchanged, but this one converts it again or refuses it. Use set",
+  )
+}
+
+/**
+ * Compares two results of a schema, except for the parts that it takes from the clock.
+ *
+ * @param repeat Repeats the run that gave `earlier`. If the time has changed a part of `later`, it
+ *   has changed that part of this result too.
+ */
+export function isSameResult(earlier: unknown, later: unknown, repeat: () => unknown): boolean {
+  const agree = (first: unknown, second: unknown, third: unknown): boolean => {
+    if (isDeepStrictEqual(first, second)) return true
+    if (!hasParts(first) || !hasParts(second) || !hasParts(third))
+      return !isDeepStrictEqual(first, third)
+    return Object.keys({ ...first, ...second }).every((name) =>
+      agree(first[name], second[name], third[name]),
+    )
+  }
+  return isDeepStrictEqual(earlier, later) || agree(earlier, later, repeat())
+}
+
+function hasParts(value: unknown): value is Record<string, unknown> {
+  return isPlainObject(value) || Array.isArray(value)
+}
+
+/** True if two results differ although the clock has not moved, so never because of the time. */
+function isRandom(run: () => unknown): boolean {
+  // oxlint-disable-next-line no-restricted-globals, no-restricted-properties -- a schema reads this clock, not the session's
+  const now = (): number => Date.now()
+  for (let count = 0; count < COMPARISONS_MAX; count++) {
+    const [startMs, first, second, endMs] = [now(), run(), run(), now()]
+    if (isDeepStrictEqual(first, second)) return false
+    if (startMs === endMs) return true
+  }
+  return false
+}
+
+/**
+ * For a result that no form reproduces: returns the fields of `input` that the schema reads, with
+ * each default that comes back unchanged.
+ */
+function withKeptDefaults(validate: Parse, input: unknown, output: unknown): unknown {
+  const read = partsRead(validate, input)
+  const resultOf = (form: unknown): unknown => dataOf(validate(copyValue(form, Infinity)))
+  const withKept = (): unknown => {
+    const form = withAddedFields(read, output, resultOf(withAddedFields(read, output, output)))
+    return copyValue(form, Infinity)
+  }
+  for (const candidate of [withKept, () => read]) {
+    try {
+      const form = candidate()
+      if (isSameResult(output, resultOf(form), () => resultOf(input))) return form
+      // oxlint-disable-next-line errors/named-catch -- a program's `validate` can throw anything
+    } catch {
+      // The schema refuses this form, so the next one is tried.
+    }
+  }
+  return input
+}
+
+/**
+ * For a result whose content cannot be seen. A field that the schema has not read may be a secret
+ * that it strips, or data that an instance reads later. So it can be neither stored nor left out.
+ * An object of which nothing was read has been passed on whole.
+ */
+function checkedAsRead(validate: Parse, input: unknown): unknown {
+  const read = namesRead(validate, input)
+  const check = (part: unknown, path: string): void => {
+    if (!hasParts(part) || read.get(part)?.size === 0) return
+    for (const [name, field] of Object.entries(part)) {
+      if (read.get(part)?.has(name) === false)
+        throw badArguments(
+          `'validate' does not read the field ${describe(path + name)}, but its result has a function or an instance of a class, which may still need it. Leave the field out, or name it in the schema`,
+        )
+      check(field, `${path}${name}.`)
+    }
+  }
+  check(input, '')
+  return input
 }
 
 /**
@@ -54,7 +158,7 @@ export function storedForm(validate: Parse, input: unknown): unknown {
  *   text. `update` takes a stored one that differs for data of a newer schema, and may reject.
  */
 function inShapeOf(output: unknown, input: unknown, normalizes: boolean): unknown {
-  if (input === undefined) return output
+  if (input === undefined || (input === null && normalizes)) return output
   const inner = (part: unknown, given: unknown): unknown => inShapeOf(part, given, normalizes)
   if (isPlainObject(output) && isPlainObject(input))
     return mapFields(output, (part, name) =>
@@ -72,14 +176,17 @@ function inShapeOf(output: unknown, input: unknown, normalizes: boolean): unknow
   return hasFields(input) ? output : input
 }
 
-/** Returns `input` with the fields that `output` adds. */
-function withAddedFields(input: unknown, output: unknown): unknown {
+/** Returns `input` with the fields that `output` adds, and that are the same in `confirmed`. */
+function withAddedFields(input: unknown, output: unknown, confirmed: unknown): unknown {
+  const partOf = (name: string | number): unknown =>
+    hasParts(confirmed) ? confirmed[name] : undefined
   if (Array.isArray(input) && Array.isArray(output) && input.length === output.length)
-    return input.map((item, at) => withAddedFields(item, output[at]))
+    return input.map((item, at) => withAddedFields(item, output[at], partOf(at)))
   if (!isPlainObject(input) || !isPlainObject(output)) return input
-  return mapFields({ ...input, ...output }, (part, name) =>
-    Object.hasOwn(input, name) ? withAddedFields(input[name], part) : part,
-  )
+  return mapFields({ ...input, ...output }, (part, name) => {
+    if (Object.hasOwn(input, name)) return withAddedFields(input[name], part, partOf(name))
+    return isDeepStrictEqual(part, partOf(name)) ? part : undefined
+  })
 }
 
 function hasFields(value: unknown): boolean {
@@ -88,6 +195,17 @@ function hasFields(value: unknown): boolean {
 
 /** Returns `input` without the fields that `validate` does not read. It may rename the others. */
 function partsRead(validate: Parse, input: unknown): unknown {
+  const read = namesRead(validate, input)
+  const pruned = (part: unknown): unknown => {
+    if (Array.isArray(part)) return part.map(pruned)
+    if (!isPlainObject(part)) return part
+    return mapFields(part, (field, name) => (read.get(part)!.has(name) ? pruned(field) : undefined))
+  }
+  return pruned(input)
+}
+
+/** Returns the names of the fields that `validate` reads, for each plain object in `input`. */
+function namesRead(validate: Parse, input: unknown): Map<object, Set<string>> {
   const read = new Map<object, Set<string>>()
   const observed = (part: unknown): unknown => {
     if (Array.isArray(part)) return part.map(observed)
@@ -101,14 +219,15 @@ function partsRead(validate: Parse, input: unknown): unknown {
       },
     })
   }
-  const pruned = (part: unknown): unknown => {
-    if (Array.isArray(part)) return part.map(pruned)
-    if (!isPlainObject(part)) return part
-    return mapFields(part, (field, name) => (read.get(part)!.has(name) ? pruned(field) : undefined))
+  const result = validate(observed(input))
+  // This reads the parts that the schema passes on unread. The loop also visits what it adds.
+  dataOf(result)
+  const parts = new Set([result])
+  for (const part of parts) {
+    if (typeof part !== 'object' || part === null || isBytes(part)) continue
+    for (const inner of isMap(part) || isSet(part) ? part : Object.values(part)) parts.add(inner)
   }
-  // This also reads the parts that the schema passes on unread.
-  dataOf(validate(observed(input)))
-  return pruned(input)
+  return read
 }
 
 /**

@@ -21,7 +21,7 @@ import { publish } from './topic-publisher.js'
 import { TopicSubscription } from './topic-subscription.js'
 import type { SubscribeOptions, Subscription } from './topic-subscription.js'
 import { MESSAGES } from '../common/znode-names.js'
-import { refuseSurplusArguments } from '../common/surplus-arguments.js'
+import { checkArgumentCount, refuseSurplusArguments } from '../../app/api/surplus-arguments.js'
 
 /**
  * Publish/subscribe (pub/sub) between processes: broadcasts each message to all current
@@ -62,6 +62,7 @@ export class Topic<T = unknown> {
    * @throws TypeError (`BAD_ARGUMENTS`) if the path is invalid.
    */
   constructor(session: Coordinator, path: string) {
+    checkArgumentCount('new Topic(session, path)', arguments)
     checkRecipeArgs(session, path)
     this.path = path
     this.#session = session

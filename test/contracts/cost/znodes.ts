@@ -10,6 +10,7 @@ import { acl, op, open, Session } from '../../../lib/index.js'
 import type { Coordinator } from '../../../lib/index.js'
 import * as recipes from '../../../lib/recipes/index.js'
 import type { Bench } from './scenario.js'
+import { schema } from '../../schema.js'
 
 const ignore = (): void => undefined
 const validate = (value: unknown): unknown => value
@@ -249,7 +250,7 @@ export async function singles({ zk, shared, other, fill, one, all }: Bench): Pro
   })
   await one('Config.{constructor,ready,set,update,value,[Symbol.asyncIterator]}', async () => {
     const config = new recipes.Config<unknown, Coordinator>(zk, '/app/config', {
-      validate,
+      validate: schema(validate),
       initial: 0,
     })
     await config.ready()

@@ -13,6 +13,7 @@ import { op } from '../../../lib/index.js'
 import type { Coordinator, Shared } from '../../../lib/index.js'
 import * as recipes from '../../../lib/recipes/index.js'
 import { called, collect } from '../stage.js'
+import { schema } from '../../schema.js'
 
 export interface Place {
   readonly zk: Coordinator
@@ -409,7 +410,7 @@ const throttle = ({ zk, path }: Place, key: string) =>
   new ThrottlerStore(zk, path).increment(key, HOUR_MS, 1, HOUR_MS, 'default')
 const fastifyOf = ({ zk, path }: Place) => new (createStore(zk, path))({})
 const configOf = ({ zk, path }: Pick<Place, 'zk' | 'path'>) =>
-  new recipes.Config<unknown, Coordinator>(zk, path, { validate, initial: '' })
+  new recipes.Config<unknown, Coordinator>(zk, path, { validate: schema(validate), initial: '' })
 const setOf = ({ zk, path }: Pick<Place, 'zk' | 'path'>) =>
   new recipes.ConfigSet<Coordinator>(zk, path, { ready: true })
 const groupOf = ({ zk, path }: Pick<Place, 'zk' | 'path'>) =>

@@ -1,6 +1,7 @@
 // `explain`: the words for an error of the application.
 import test from 'ava'
 import { explain } from '../../../lib/core/base/explanation.js'
+import { reasonOf } from '../../../lib/core/base/kind.js'
 
 const coded = (message: string, code: unknown): Error => Object.assign(new Error(message), { code })
 
@@ -10,7 +11,6 @@ test('a message that says everything stays as it is', (t) => {
   t.is(explain(undefined), 'undefined')
   t.is(explain(coded('ENOENT: no such file', 'ENOENT')), 'ENOENT: no such file')
   t.is(explain(new Error('cannot read: gone', { cause: new Error('gone') })), 'cannot read: gone')
-  t.is(explain({ toString: () => 'a result' }), 'a result')
 })
 
 test('the code, the cause and the errors are kept', (t) => {
@@ -66,4 +66,15 @@ test('a SuppressedError shows both of its errors', (t) => {
   const [suppressed, error] = [new Error('no such table'), new Error('cannot close')]
   const thrown = Object.assign(new Error(), { name: 'SuppressedError', suppressed, error })
   t.is(explain(thrown), 'SuppressedError (suppressed: no such table; error: cannot close)')
+})
+
+test('the toString of an object or a function is never shown', (t) => {
+  const url = new URL('https://example.com/?token=secret')
+  for (const thrown of [url, [url], () => 'secret', { code: 1, toString: () => 'secret' }])
+    for (const text of [
+      explain(thrown),
+      reasonOf(thrown),
+      explain(new Error('a', { cause: thrown })),
+    ])
+      t.notRegex(text, /secret/)
 })

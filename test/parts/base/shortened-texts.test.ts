@@ -24,7 +24,6 @@ test('an explanation has 10,000 characters, each inner text 1000, and all detail
     [long, cut(10_000)],
     [new Error(long), cut(10_000)],
     [[long, new Error(long)], `[${cut(1000)}, ${cut(1000)}]`],
-    [Object.create({ toString: () => long, code: 7 }), `${cut(1000)} { code: 7 }`],
     [
       new AggregateError(
         Array.from({ length: 6 }, () => long),

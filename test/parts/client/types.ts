@@ -10,11 +10,14 @@ import {
   singleton,
 } from '../../../lib/recipes/index.js'
 import type { LockHandle } from '../../../lib/recipes/index.js'
+import { schema } from '../../schema.js'
 
 export async function withReplica(zk: Session): Promise<number[]> {
   const lock: Lock<Session> = new Lock(zk, '/lock')
   const handle: LockHandle<Session> = await lock.acquire()
-  new Config<string>(zk, '/c', { validate: String }).on('resume', (next) => next.existsSync('/'))
+  new Config<string>(zk, '/c', { validate: schema(String) }).on('resume', (next) =>
+    next.existsSync('/'),
+  )
   await new Queue(zk, '/q').consume((_data, item) => void item.session.replica)
   return [
     zk.id,
@@ -32,6 +35,6 @@ export async function withClient(zk: Client): Promise<AnySessionId> {
   session.getDataSync('/')
   // @ts-expect-error The id may be a bigint.
   session.id satisfies number
-  new Config<string>(zk, '/c', { validate: String }).close()
+  new Config<string>(zk, '/c', { validate: schema(String) }).close()
   return singleton(zk, 'one', () => any.id)
 }

@@ -16,6 +16,7 @@ import {
   Rendezvous,
   shards,
 } from '../../../lib/recipes/index.js'
+import { schema } from '../../schema.js'
 
 export interface Pair {
   /** Both have the same chroot, which is empty. */
@@ -39,7 +40,7 @@ function track(promise: Promise<unknown>): () => boolean {
 }
 
 const config: Use = async (t, { one, two, until, cut }) => {
-  const options = { validate: Number, initial: 0 }
+  const options = { validate: schema(Number), initial: 0 }
   const shown = new Config(one, '/deep/number', options)
   const other = new Config(two, '/deep/number', options)
   const changes: number[] = []
@@ -60,7 +61,7 @@ const config: Use = async (t, { one, two, until, cut }) => {
 }
 
 const hiddenConfig: Use = async (t, { one, two }) => {
-  const shown = new Config(one, '/secret', { validate: Number, initial: 0 })
+  const shown = new Config(one, '/secret', { validate: schema(Number), initial: 0 })
   await one.patient.sync()
   await two.create('/secret', '1', { acl: acl.world(PERMS.WRITE) })
   await t.throwsAsync(

@@ -5,6 +5,7 @@ import { ClientMachine } from '../../simulation/clients/client-machine.js'
 import { connectFrom, simulated, TIMEOUT_MS } from '../client/simulated.js'
 import { USES } from './recipe-uses.js'
 import { WORK_USES } from './work-uses.js'
+import { schema } from '../../schema.js'
 
 for (const [name, use] of Object.entries({ ...USES, ...WORK_USES })) {
   test(`${name}, and leaves no watch`, async (t) => {
@@ -25,7 +26,7 @@ for (const resume of [false, true]) {
   test(`objects report what has changed between two sessions, with resume: ${resume}`, async (t) => {
     const { world, machine, client, other } = await simulated(t, { resume })
     await other.createPath('/tree/same')
-    const config = new Config(client, '/number', { validate: Number, initial: 0 })
+    const config = new Config(client, '/number', { validate: schema(Number), initial: 0 })
     const cache = new Cache(client, '/tree')
     const group = new GroupMembership(client, '/group')
     await Promise.all([config.ready(), cache.ready()])

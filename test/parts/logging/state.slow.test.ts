@@ -6,6 +6,7 @@ import { sessionName } from '../../../lib/app/api/session-name.js'
 import { Barrier, Config, GroupMembership, Lock } from '../../../lib/recipes/index.js'
 import { connectFrom, simulated } from '../client/simulated.js'
 import { logged } from './support.js'
+import { schema } from '../../schema.js'
 
 async function sessions(t: ExecutionContext, kind: 'replica' | 'client') {
   const { world, gateways, machine, other } = await simulated(t)
@@ -23,7 +24,9 @@ for (const kind of ['replica', 'client'] as const) {
   test.serial(`a config logs why it has no value, but not the value (${kind})`, async (t) => {
     const lines = logged(t, 'vivarium:config,vivarium:unexpected')
     const { zk, other, world } = await sessions(t, kind)
-    void new Config(zk, '/config', { validate: refuse }).on('invalid', () => undefined).ready()
+    void new Config(zk, '/config', { validate: schema(refuse) })
+      .on('invalid', () => undefined)
+      .ready()
     await world.advance(500)
     await other.create('/config', '"hunter2"')
     await world.advance(500)

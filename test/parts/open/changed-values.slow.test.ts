@@ -40,7 +40,7 @@ inBoth(test, 'update stores the changes to its argument', async (t, { one }) => 
     t.deepEqual([before, await store.get('ann')], [user(), CHANGED])
   }
   const initial = user()
-  const config = new Config(one.zk, '/config', { initial: user(), validate: same })
+  const config = new Config(one.zk, '/config', { initial: user(), validate: schema(same) })
   for (const each of [await one.settings('s', { initial }), config]) {
     t.deepEqual(await each.update(change), CHANGED)
     t.like(await each.update(change), { credits: 8 })
@@ -55,7 +55,7 @@ inBoth(test, 'a getter from `validate` follows a change in an update', async (t,
       return 2 * this.net
     },
   })
-  const store = new Store(one.zk, '/store', { validate })
+  const store = new Store(one.zk, '/store', { validate: schema(validate) })
   await store.set('k', validate({ net: 1 }))
   await store.update('k', (value) => Object.assign(value!, { net: 2 }))
   t.deepEqual(new Store(one.zk, '/store').get('k'), { net: 2, gross: 4 })
@@ -104,7 +104,7 @@ inBoth(
 async function updaters(one: Shared) {
   const [shared, store] = [one.store<User>('s'), new Store<User>(one.zk, '/store')]
   const settings = await one.settings('s', { initial: user() })
-  const config = new Config(one.zk, '/config', { validate: same })
+  const config = new Config(one.zk, '/config', { validate: schema(same) })
   await Promise.all([shared.set('k', user()), store.set('k', user()), config.set(user())])
   return [
     { object: shared, args: ['k'], read: async () => (await shared.get('k'))! },

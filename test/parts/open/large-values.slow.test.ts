@@ -19,7 +19,7 @@ test('each call refuses a far too large value without encoding it', async (t) =>
     (value) => one.topic('t').publish(value),
     (value) => settings.set(value),
     (value) => settings.update(() => value),
-    (value) => new Config(zk, '/config', { validate: (each) => each }).set(value),
+    (value) => new Config(zk, '/config', { validate: () => true }).set(value),
     (value) => new ConfigSet(zk, '/set').change({ value }),
     (value) => new GroupMembership(zk, '/group').join(value),
   ]

@@ -14,13 +14,13 @@ inBoth(test, 'a change to a read value reaches nobody else', async (t, { one }) 
   const defaults = cart()
   for (const validate of [undefined, (): Cart => ({ ...defaults })]) {
     const store = one.store<Cart>(typeof validate, { validate: validate && schema(validate) })
-    const recipe = new Store<Cart>(one.zk, store.path, { validate })
+    const recipe = new Store<Cart>(one.zk, store.path, { validate: validate && schema(validate) })
     const settings = await one.settings<Cart>(typeof validate, {
       initial: cart(),
       validate: validate && schema(validate),
     })
     await store.set('k', cart())
-    const options = { initial: cart(), validate: validate ?? ((value: unknown) => value as Cart) }
+    const options = { initial: cart(), validate: schema(validate ?? ((value: Cart) => value)) }
     const config = new Config(one.zk, `/config-${typeof validate}`, options)
     const set = new ConfigSet(one.zk, '/set')
     await Promise.all([config.ready(), set.change({ k: cart() })])
@@ -47,7 +47,7 @@ inBoth(test, 'each listener gets its own copy', async (t, { one, world }) => {
   const settings = await one.settings('s', { initial: { items: [''] } })
   const lengths: number[] = []
   const add = (value?: Cart): unknown => lengths.push(value!.items.push('milk'))
-  const config = new Config(one.zk, '/config', { validate: (value) => value as Cart })
+  const config = new Config(one.zk, '/config', { validate: schema((value) => value as Cart) })
   const set = new ConfigSet(one.zk, '/set')
   await Promise.all([config.set({ items: [] }), set.ready()])
   await config.ready()
@@ -135,4 +135,18 @@ inBoth(test, 'each listener of a worker gets its own copy', async (t, { one, wor
   await queue.put(cart())
   await world.until(() => lengths.length === 8)
   t.is(lengths.join(''), '2'.repeat(8))
+})
+
+inBoth(test, "a member's metadata can be changed, and stored by update", async (t, { one }) => {
+  const group = await new GroupMembership(one.zk, '/group').ready()
+  const lengths: number[] = []
+  for (let count = 0; count < 2; count++)
+    group.on('update', ({ metadata }) => lengths.push((metadata as Cart).items.push('jam')))
+  const membership = await group.join(cart(), { name: 'a' })
+  const member = (await group.ready()).members.get('a')!
+  Object.assign(member.metadata as Cart, { items: ['tea', 'milk'] })
+  t.deepEqual(group.members.get('a')!.metadata, cart())
+  await membership.update(member.metadata)
+  t.deepEqual((await group.ready()).members.get('a')!.metadata, { items: ['tea', 'milk'] })
+  t.deepEqual(lengths, [3, 3])
 })

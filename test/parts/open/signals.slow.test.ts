@@ -3,7 +3,7 @@ import test from 'ava'
 import { join } from '../../../lib/index.js'
 import { Config, Counter, Lock, Queue, Semaphore, Store } from '../../../lib/recipes/index.js'
 import { temporaryDirectory } from '../../support.js'
-import { inBoth } from './support.js'
+import { inBoth, schema } from './support.js'
 
 /** As of the package abort-controller, which has neither `reason` nor `throwIfAborted`. */
 const polyfilled = () => ({
@@ -18,7 +18,7 @@ test.serial('join accepts the signal of a polyfill', async (t) => {
 
 inBoth(test, 'recipes accept the signal of a polyfill', async (t, { one }) => {
   const { zk } = one
-  const config = new Config(zk, '/config', { initial: 1, validate: Number })
+  const config = new Config(zk, '/config', { initial: 1, validate: schema(Number) })
   const results = [
     await new Store<number>(zk, '/store').update('key', () => 1, polyfilled()),
     await config.update((value) => value + 1, polyfilled()),

@@ -1,7 +1,7 @@
 // A write stores the defaults of its schema, and not the fields that the schema strips. Readers of
 // settings get missing fields from `initial`.
 import test from 'ava'
-import { Store } from '../../../lib/recipes/index.js'
+import { Config, Store } from '../../../lib/recipes/index.js'
 import { storedForm } from '../../../lib/recipes/state/stored-form.js'
 import { inBoth, schema } from './support.js'
 
@@ -23,7 +23,7 @@ inBoth(test, 'each write strips fields and keeps defaults', async (t, { one, two
   await one.topic('t', options).publish(body)
   await one.store('s', options).set('set', body)
   await one.store('s').update('update', () => body)
-  await new Store(one.zk, '/stores/s', { validate: parse }).set('recipe', body)
+  await new Store(one.zk, '/stores/s', { validate: schema(parse) }).set('recipe', body)
   const settings = await one.settings('s', { ...options, initial: {} })
   for (const write of [() => settings.set(body), () => settings.update(() => body)]) {
     await write()
@@ -86,7 +86,7 @@ inBoth(test, 'initial fills the fields that stored settings lack', async (t, { o
 inBoth(test, 'a store with validate refuses add, and keeps its value', async (t, { one }) => {
   const store = one.store<number>('s', { validate: (n) => Number(n) >= 0 })
   await store.set('k', 0)
-  for (const each of [store, new Store(one.zk, store.path, { validate: Number })])
+  for (const each of [store, new Store(one.zk, store.path, { validate: schema(Number) })])
     await t.throwsAsync(each.add('k', -1), { code: 'BAD_ARGUMENTS', message: /Use update$/ })
   t.is(await store.get('k'), 0)
 })
@@ -108,4 +108,37 @@ test('a field that the toJSON of a result omits is stored', (t) => {
   }
   const stored = storedForm(parse, { name: 'ann', hash: 'h', unread: 1 })
   t.regex(JSON.stringify(stored), /^{"name":"ann","hash":"h","id":\d+}$/)
+})
+
+inBoth(test, 'a schema that reads the clock is never refused', async (t, { one }) => {
+  const validate = schema((value: Fields): Fields => {
+    // Each run ends in a later millisecond than the one before.
+    const startMs = Date.now()
+    while (Date.now() === startMs);
+    return { n: value['n'], id: value['id'] ?? ++ids, at: Date.now() }
+  })
+  const store = one.store('s', { validate })
+  const settings = await one.settings('s', { validate, initial: { n: 0 } })
+  const config = new Config(one.zk, '/c', { validate })
+  const body = { n: 1, password: 'secret' }
+  await Promise.all([store.set('k', body), settings.set(body), config.set(body)])
+  const change = (value?: Fields): Fields => ({ ...value, n: 2 })
+  await Promise.all([store.update('k', change), settings.update(change), config.update(change)])
+  const stored = [JSON.stringify(new Store(one.zk, store.path).get('k'))]
+  for (const { path } of [settings, config]) stored.push(String((await one.zk.getData(path)).data))
+  for (const text of stored) t.regex(text, /^{"n":2,"id":\d+}$/)
+})
+
+test('a field that a schema with an opaque result does not read refuses the write', (t) => {
+  const parse = (value: unknown): unknown => {
+    const { user, extra } = value as { user: Fields; extra: unknown }
+    const { mail } = user
+    return { read: () => [mail, extra] }
+  }
+  const input = { user: { mail: 'ann' }, extra: { a: 1 } }
+  t.deepEqual(storedForm(parse, input), input)
+  t.throws(() => storedForm(parse, { ...input, user: { mail: 'ann', password: 'secret' } }), {
+    code: 'BAD_ARGUMENTS',
+    message: /does not read the field "user.password"/,
+  })
 })

@@ -23,12 +23,7 @@ export interface Services {
   readonly expire: (shared: Shared) => Promise<void>
 }
 
-/** A schema whose result is that of `convert`. */
-export function schema<Output, Input = unknown>(
-  convert: (input: Input) => Output,
-): StandardSchema<Output, Input> {
-  return { '~standard': { validate: (value) => ({ value: convert(value as Input) }) } }
-}
+export { schema } from '../../schema.js'
 
 type Run = (t: ExecutionContext, services: Services) => Promise<void>
 

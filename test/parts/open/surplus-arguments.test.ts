@@ -3,8 +3,12 @@ import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { open } from '../../../lib/index.js'
 import type { Shared } from '../../../lib/index.js'
-import { Queue, Store } from '../../../lib/recipes/index.js'
+import { GroupMembership, Lock, Queue, Store } from '../../../lib/recipes/index.js'
 import { ensemble } from '../../virtual-time.js'
+import { KeyvStore } from '../../../lib/adapters/keyv.js'
+import { SessionStore } from '../../../lib/adapters/express-session.js'
+import { RateLimitStore } from '../../../lib/adapters/express-rate-limit.js'
+import { inBoth } from './support.js'
 
 const code = 'BAD_ARGUMENTS'
 const nothing = (): void => undefined
@@ -47,4 +51,25 @@ test('what forEach passes, and a trailing undefined, are no surplus arguments', 
   t.notThrows(() => [nothing].forEach((...args) => void call(store, 'onChange', ...args)))
   t.is(await call(store, 'set', 'k', 1, undefined, undefined), true)
   await shared.close()
+})
+
+inBoth(test, 'locks, groups and sessions refuse surplus arguments', async (t, { one: { zk } }) => {
+  const refusal = { code, message: /^too many arguments/ }
+  t.throws(() => Reflect.construct(Lock, [zk, '/l', { timeout: 1 }]), refusal)
+  await t.throwsAsync(call(new Lock(zk, '/l'), 'with', nothing, {}, 1000), refusal)
+  await t.throwsAsync(call(new GroupMembership(zk, '/g'), 'join', 'name', {}, { port: 1 }), refusal)
+  await t.throwsAsync(call(zk, 'create', '/a', '', undefined, 1), refusal)
+  await t.throwsAsync(call(zk, 'getData', '/a', undefined, nothing), refusal)
+  t.throws(() => call(zk.transaction(), 'create', '/a', '', undefined, 1), refusal)
+  t.is(await zk.exists('/a'), null)
+})
+
+test('adapters refuse surplus arguments, but not those of map', async (t) => {
+  const { zk } = await alone(t)
+  const refusal = { code, message: /^too many arguments/ }
+  const keyv = new KeyvStore(zk, '/keyv')
+  await t.throwsAsync(call(keyv, 'set', 'k', 'v', undefined, 60), refusal)
+  await t.throwsAsync(call(new RateLimitStore(zk, '/limit'), 'increment', 'k', 5), refusal)
+  t.throws(() => call(new SessionStore(zk, '/sessions'), 'set', 'id', {}, 60, nothing), refusal)
+  t.deepEqual(await Promise.all(['k', 'l'].map(keyv.has.bind(keyv))), [false, false])
 })

@@ -3,13 +3,14 @@ import test from 'ava'
 import { isDeepStrictEqual } from 'node:util'
 import { Random } from '../../../lib/core/base/random.js'
 import type { Shared } from '../../../lib/index.js'
-import { Config, ConfigSet, GroupMembership } from '../../../lib/recipes/index.js'
+import { Config, ConfigSet, GroupMembership, Store, Topic } from '../../../lib/recipes/index.js'
 import { generatedValue } from '../api/generated-values.js'
-import { inBoth, services } from './support.js'
+import { inBoth, services, schema } from './support.js'
 
 const SEEDS = 25
 const KEEP = { keepCompleted: { count: 10 } }
 const asIs = (value: unknown): unknown => value
+const WITH_DEFAULT = { validate: schema(({ value }: { value: unknown }) => ({ value, n: 1 })) }
 
 /** Writes the value as `one`, and resolves with what `two` reads. `name` is unused so far. */
 type RoundTrip = (one: Shared, two: Shared, name: string, value: unknown) => Promise<unknown>
@@ -93,9 +94,34 @@ const ROUND_TRIPS: Record<string, RoundTrip> = {
     await subscription.stop()
     return message
   },
+  async 'a store with a schema'(one, two, name, value) {
+    await one.store('checked', WITH_DEFAULT).set(name, { value })
+    await two.store('checked', WITH_DEFAULT).update(name, (old) => old!)
+    return (await one.store('checked', WITH_DEFAULT).get(name))?.value
+  },
+  async 'a Store'(one, two, name, value) {
+    await new Store(one.zk, '/store').set(name, value)
+    await (await new Store(two.zk, '/store').ready()).update(name, asIs)
+    return (await new Store(one.zk, '/store').ready()).get(name)
+  },
+  async 'a Topic'(one, two, name, value) {
+    const subscription = new Topic(two.zk, `/${name}`).subscribe()
+    await subscription.ready()
+    await new Topic(one.zk, `/${name}`).publish(value)
+    for await (const message of subscription) return message
+    throw new Error('the subscription has ended')
+  },
+  async 'the initial value of a Config'(one, two, name, value) {
+    await new Config(one.zk, `/${name}`, { validate: () => true, initial: value }).ready()
+    return new Config(two.zk, `/${name}`, { validate: () => true }).update(asIs)
+  },
+  async 'updated metadata'(one, two, name, value) {
+    await (await new GroupMembership(one.zk, `/${name}`).join(0, { name })).update(value)
+    return (await new GroupMembership(two.zk, `/${name}`).ready()).members.get(name)?.metadata
+  },
   async 'a Config'(one, two, name, value) {
-    await new Config(one.zk, `/${name}`, { validate: asIs }).set(value)
-    return new Config(two.zk, `/${name}`, { validate: asIs }).ready()
+    await new Config(one.zk, `/${name}`, { validate: schema(asIs) }).set(value)
+    return new Config(two.zk, `/${name}`, { validate: schema(asIs) }).ready()
   },
   async 'a ConfigSet'(one, two, name, value) {
     await new ConfigSet(one.zk, `/${name}`).change({ value })

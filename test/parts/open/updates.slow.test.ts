@@ -42,7 +42,7 @@ inBoth(test, 'the first writes to a name keep their order', async (t, { world, o
       }
       return Promise.all(writes)
     }
-    const config = new Config(one.zk, `/${pauseMs}/config`, { validate: Number })
+    const config = new Config(one.zk, `/${pauseMs}/config`, { validate: schema(Number) })
     t.deepEqual(await inRow((n) => config.set(n)), [0, 1, 2, 3, 4, 5])
     const settings = await one.settings(`${pauseMs}`, { initial: '' })
     await inRow((n) => settings.update((text) => text + n))
@@ -57,7 +57,7 @@ inBoth(test, 'the first writes to a name keep their order', async (t, { world, o
 
 inBoth(test, 'a repeated set does not undo a later one', async (t, { world, one, zk }) => {
   for (let pauseMs = 0; pauseMs < 5; pauseMs++) {
-    const config = new Config(one.zk, `/${pauseMs}/c`, { validate: Number })
+    const config = new Config(one.zk, `/${pauseMs}/c`, { validate: schema(Number) })
     const writes = [
       config.set(1),
       one.zk.create(`/${pauseMs}`),
@@ -81,8 +81,8 @@ inBoth(test, 'update keeps hidden data or rejects', async (t, { one, two }) => {
   const options = { validate: schema(older) }
   const store = one.store('s', options)
   const settings = await one.settings('s', { ...options, initial: EMPTY })
-  const config = new Config(one.zk, settings.path, { validate: older })
-  const whole = new Config(two.zk, settings.path, { validate: (value) => value })
+  const config = new Config(one.zk, settings.path, { validate: schema(older) })
+  const whole = new Config(two.zk, settings.path, { validate: () => true })
   const rows: [stored: object, change: (cart: Cart) => Cart, result?: object][] = [
     [NEWER, ({ items }) => ({ n: 2, items }), { ...NEWER, n: 2 }],
     [NEWER, ({ n, items }) => ({ n, items: items.slice(1) }), { ...NEWER, items: [B] }],

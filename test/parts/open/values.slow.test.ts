@@ -65,13 +65,10 @@ test('a function accepts a value only with true, and never replaces it', async (
       () => one.queue('q', options).put(1),
       () => one.topic('t', options).publish(1),
       () => one.settings('s', { ...options, initial: 1 }),
+      () => new Store(one.zk, '/store', options).set('k', 1),
+      () => new Config(one.zk, '/config', options).set(1),
     ])
       await t.throwsAsync(async () => write(), { code: 'BAD_DATA', message })
-  }
-  for (const result of [true, false, undefined]) {
-    const options = { validate: (): unknown => result }
-    t.is(await codeOf(new Store(one.zk, '/store', options).set('k', 1)), 'BAD_DATA')
-    t.is(await codeOf(new Config(one.zk, '/config', options).set(1)), 'BAD_DATA')
   }
 })
 

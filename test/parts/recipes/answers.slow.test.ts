@@ -26,6 +26,7 @@ import { pathsOf } from '../../../lib/recipes/limits/permit-znodes.js'
 import { linkOf, simulated, TIMEOUT_MS } from '../client/simulated.js'
 import type { Scene } from '../client/simulated.js'
 import { codeOf, namesIn, scene } from './support.js'
+import { schema } from '../../schema.js'
 
 const OWNERS = [...acl.digest('owner', 'password'), ...acl.readOnly]
 
@@ -88,7 +89,9 @@ test('a replica gets its own verdict, although the limiter was recreated before 
 const SLOW_ADDITIONS = {
   Counter: (session: Coordinator, n: number) => new Counter(session, '/number').add(n),
   Config: (session: Coordinator, n: number) =>
-    new Config(session, '/number', { validate: Number, initial: 0 }).update((value) => value + n),
+    new Config(session, '/number', { validate: schema(Number), initial: 0 }).update(
+      (value) => value + n,
+    ),
 }
 
 for (const [name, add] of Object.entries(SLOW_ADDITIONS)) {
@@ -611,10 +614,12 @@ test.serial("a validator's text reaches the terminal as text", async (t) => {
   const shown = /bad\\u001b\[2J\\nvalue/
   const warning = once(process, 'warning')
   await new Store(zk, '/store').set('key', 1)
-  t.is(new Store(zk, '/store', { validate }).get('key'), undefined)
+  t.is(new Store(zk, '/store', { validate: schema(validate) }).get('key'), undefined)
   t.regex((await warning)[0].message, shown)
   await zk.create('/config', '1')
-  await t.throwsAsync(new Config(zk, '/config', { validate }).ready(), { message: shown })
+  await t.throwsAsync(new Config(zk, '/config', { validate: schema(validate) }).ready(), {
+    message: shown,
+  })
 })
 
 test('a limiter keeps its limit in fixed intervals if it may not write below /zookeeper', async (t) => {
@@ -658,7 +663,7 @@ test('a distant client that may not update a config gets its refusal while anoth
     for (let n = 0; n < 2000 && !isRefused; n++) await other.setData('/limit', String(n))
     return isRefused
   })()
-  await using config = new Config(client, '/limit', { validate: Number })
+  await using config = new Config(client, '/limit', { validate: schema(Number) })
   await t.throwsAsync(
     config.update((n) => n + 1),
     { code: 'NO_AUTH' },

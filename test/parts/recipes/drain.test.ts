@@ -18,6 +18,7 @@ import {
   singleton,
 } from '../../../lib/recipes/index.js'
 import { codeOf, namesIn, scene } from './support.js'
+import { schema } from '../../schema.js'
 
 /** Collects the warnings and the unhandled rejections during a serial test. */
 function reportsOf(t: ExecutionContext): () => Promise<string[]> {
@@ -122,7 +123,7 @@ test.serial(
     await world.partition([1])
     const abort = new AbortController()
     const options = { signal: abort.signal }
-    const config = new Config(zk, '/config', { validate: Number })
+    const config = new Config(zk, '/config', { validate: schema(Number) })
     const set = new ConfigSet(zk, '/set', { ready: true })
     const queue = new Queue(zk, '/queue')
     const calls = (): Promise<unknown>[] => [

@@ -12,6 +12,7 @@ import {
   Rendezvous,
 } from '../../../lib/recipes/index.js'
 import { codeOf, namesIn, scene } from './support.js'
+import { schema } from '../../schema.js'
 
 test('a dropped waiting promise causes no unhandled rejection when the session ends', async (t) => {
   const { world, sessions } = await scene(t)
@@ -28,7 +29,7 @@ test('a dropped waiting promise causes no unhandled rejection when the session e
       new Barrier(session, '/barrier').wait(),
       new DoubleBarrier(session, '/double', 5).enter(),
       new Rendezvous(session, '/meet').wait(),
-      new Config(session, '/config', { validate: String }).ready(),
+      new Config(session, '/config', { validate: schema(String) }).ready(),
       new ConfigSet(session, '/set', { ready: true }).ready(),
     ]
   })

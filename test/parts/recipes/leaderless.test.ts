@@ -9,6 +9,7 @@ import {
   PersistentEphemeral,
 } from '../../../lib/recipes/index.js'
 import { reasonOf, scene } from './support.js'
+import { schema } from '../../schema.js'
 
 test('an abort ends every waiting call at once, even without a leader', async (t) => {
   const { world, sessions } = await scene(t, { sessionTimeout: 60_000 })
@@ -59,8 +60,13 @@ test('changes are based on the latest values, also in a process whose state is o
     await set.change({ a: undefined })
     await behind.sync()
     t.deepEqual(set.values, { b: 1 })
-    await new Config(ahead, `${path}/value`, { validate }).set(1)
-    t.is(await new Config(behind, `${path}/value`, { validate }).update((n) => n + 1), 2)
+    await new Config(ahead, `${path}/value`, { validate: schema(validate) }).set(1)
+    t.is(
+      await new Config(behind, `${path}/value`, { validate: schema(validate) }).update(
+        (n) => n + 1,
+      ),
+      2,
+    )
   }
 })
 
@@ -68,7 +74,7 @@ test('a config for an ended session throws the reason', async (t) => {
   const { sessions } = await scene(t)
   const [one] = sessions
   await one.close()
-  t.throws(() => new Config(one, '/a', { validate: String }), { code: 'SESSION_CLOSED' })
+  t.throws(() => new Config(one, '/a', { validate: schema(String) }), { code: 'SESSION_CLOSED' })
 })
 
 test('a PersistentEphemeral is created again also while too many requests are unsettled', async (t) => {

@@ -2,13 +2,14 @@
 import test from 'ava'
 import { Cache, Config, ConfigSet, GroupMembership, Store } from '../../../lib/recipes/index.js'
 import { codeOf, scene } from './support.js'
+import { schema } from '../../schema.js'
 
 test('a listener that was removed hears nothing more, and the others go on', async (t) => {
   const { world, sessions } = await scene(t)
   const [zk] = sessions
   const store = new Store(zk, '/store')
   const cache = new Cache(zk, '/cache')
-  const config = new Config(zk, '/config', { validate: Number, initial: 0 })
+  const config = new Config(zk, '/config', { validate: schema(Number), initial: 0 })
   const set = new ConfigSet(zk, '/set')
   const group = new GroupMembership(zk, '/group')
   const heard: string[] = []
@@ -49,7 +50,7 @@ test('a listener that was removed hears nothing more, and the others go on', asy
 
 test('a loop over a configuration can be left while it waits', async (t) => {
   const { sessions } = await scene(t)
-  const config = new Config(sessions[0], '/config', { validate: Number, initial: 7 })
+  const config = new Config(sessions[0], '/config', { validate: schema(Number), initial: 7 })
   const values = config[Symbol.asyncIterator]()
   t.like(await values.next(), { value: 7 })
   const waiting = values.next()

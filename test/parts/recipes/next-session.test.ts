@@ -12,6 +12,7 @@ import {
 import type { Leadership, Membership, SingletonRun } from '../../../lib/recipes/index.js'
 import type { Ensemble } from '../../../lib/testing/index.js'
 import { codeOf, reasonOf, scene, watchesOf } from './support.js'
+import { schema } from '../../schema.js'
 
 /** More than twice the timeout of a session. */
 const PAUSE_MS = 9000
@@ -25,7 +26,7 @@ test('configs, config sets and caches continue in the next session, and report t
   const { world, sessions } = await scene(t)
   const made = sessions.map((session) => ({
     session,
-    config: new Config(session, '/config', { validate: Number, initial: 1 }),
+    config: new Config(session, '/config', { validate: schema(Number), initial: 1 }),
     set: new ConfigSet(session, '/set'),
     cache: new Cache(session, '/set', { encoding: 'json' }),
   }))

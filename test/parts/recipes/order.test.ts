@@ -6,7 +6,7 @@ import { scene } from './support.js'
 test('the parent that one config creates does not take the initial value from another', async (t) => {
   const [zk] = (await scene(t)).sessions
   const configs = [['/app/db', 1] as const, ['/app', 5] as const].map(
-    ([path, initial]) => new Config(zk, path, { validate: (value) => value, initial }),
+    ([path, initial]) => new Config(zk, path, { validate: () => true, initial }),
   )
   t.deepEqual(await Promise.all(configs.map((config) => config.ready())), [1, 5])
 })

@@ -6,6 +6,7 @@ import { Cache, Config, GroupMembership, singleton } from '../../../lib/recipes/
 import type { Membership } from '../../../lib/recipes/index.js'
 import type { Ensemble } from '../../../lib/testing/index.js'
 import { codeOf, scene } from './support.js'
+import { schema } from '../../schema.js'
 
 const ROUNDS = 3
 
@@ -108,7 +109,7 @@ test('if a program creates an object again after each expiry, only the newest re
     new Cache(session, '/app').on('change', ({ path }) => told.push(path))
   })
   const follow = (session: Session): void => {
-    const config = new Config(session, '/app', { validate: Number })
+    const config = new Config(session, '/app', { validate: schema(Number) })
     config.on('change', (value) => told.push(`config ${value}`))
     config.on('end', () => {
       const next = async (): Promise<void> => {
@@ -132,13 +133,13 @@ test('if a program creates an object again after each expiry, only the newest re
 test('a config that is created later for another purpose does not end the earlier one', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two] = sessions
-  const config = new Config(one, '/app', { validate: Number, initial: 0 })
+  const config = new Config(one, '/app', { validate: schema(Number), initial: 0 })
   // A program may listen to the end without creating a new object.
   config.on('end', () => undefined)
   await config.ready()
   await expireAll(world, 1)
   await using other = await one.replica.openSession()
-  await new Config(other, '/app', { validate: Number }).set(1)
+  await new Config(other, '/app', { validate: schema(Number) }).set(1)
   t.is(config.value, 1)
   await two.setData('/app', '2')
   await world.until(() => config.value === 2)

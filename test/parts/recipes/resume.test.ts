@@ -15,6 +15,7 @@ import {
   singleton,
 } from '../../../lib/recipes/index.js'
 import { codeOf, namesIn, scene } from './support.js'
+import { schema } from '../../schema.js'
 
 async function resuming(t: ExecutionContext) {
   const { world, sessions } = await scene(t)
@@ -48,7 +49,7 @@ test('waiting calls of every lock go on after an expiry, and a lost handle and i
 
 test('live objects, iterators, barriers, jobs and members go on without an `end`', async (t) => {
   const { world, zk, other, pause } = await resuming(t)
-  const config = new Config(zk, '/config', { validate: Number, initial: 1 })
+  const config = new Config(zk, '/config', { validate: schema(Number), initial: 1 })
   const told: string[] = []
   config.on('end', () => told.push('end')).on('resume', () => told.push('resume'))
   const values = config[Symbol.asyncIterator]()

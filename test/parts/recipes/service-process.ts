@@ -15,6 +15,7 @@ import {
   singleton,
 } from 'vivarium/recipes'
 import type { Leadership, SingletonRun } from 'vivarium/recipes'
+import { schema } from '../../schema.js'
 
 export type Told =
   | { readonly kind: 'ready' }
@@ -31,7 +32,7 @@ function tell(told: Told): void {
 }
 
 const zk = await join({ dir, size: Number(size), sessionTimeout: Number(timeout) })
-const config = new Config(zk, '/config', { validate: Number, initial: 0 })
+const config = new Config(zk, '/config', { validate: schema(Number), initial: 0 })
 const set = new ConfigSet(zk, '/set')
 const cache = new Cache(zk, '/set', { encoding: 'json' })
 const group = new GroupMembership(zk, '/group')

@@ -13,7 +13,7 @@ test('a guard or a time that is undefined is refused, and nothing is written', a
   const { sessions } = await scene(t)
   const [zk] = sessions
   const [store, queue] = [new Store(zk, '/s'), new Queue(zk, '/q')]
-  const config = new Config(zk, '/a', { validate: (value) => value })
+  const config = new Config(zk, '/a', { validate: () => true })
   await zk.create('/a', '1')
   const { acl } = await zk.getACL('/a')
   const calls: Record<string, () => unknown> = {

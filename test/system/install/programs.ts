@@ -208,7 +208,7 @@ export async function held<S extends Coordinator>(session: S, job: recipes.Sched
   return (await new Lock(session, '/a').acquire()).session
 }
 export class Mine<S extends Coordinator> extends Queue<S> {}
-export const config = new Config<string, Client>(client, '/a', { validate: String })
+export const config = new Config<string, Client>(client, '/a', { validate: () => true })
 void singleton(zk, 'a', (_, { session }): number => session.id)
 void singleton(client, 'a', () => 1)
 // @ts-expect-error a client has no synchronous reads

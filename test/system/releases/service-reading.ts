@@ -7,6 +7,7 @@ import type * as Main from '../../../lib/index.js'
 import type * as Recipes from '../../../lib/recipes/index.js'
 import { eventually } from '../../support.js'
 import { isSince } from './service-forms.js'
+import { schema } from '../../schema.js'
 
 /** The code that runs, and the version that writes or has written the data. */
 export interface Release {
@@ -22,6 +23,12 @@ export type Reading = Record<string, unknown>
 
 /** The content of `expected.json`, for each form and for `backup` and `export`. */
 export type Expected = Record<string, { writtenAt: number; jobs: Jobs; reading: Reading }>
+
+/** A schema that is also a function which returns the value, as releases up to 0.9.0 need. */
+export const ANY_VALUE = Object.assign(
+  (value: unknown) => value,
+  schema((value) => value),
+)
 
 export const YEAR_MS: number = 365 * 86_400_000
 export const LOGIN = 'application:secret'
@@ -94,7 +101,7 @@ async function readZnodes(zk: Main.Session, isImported: boolean): Promise<Readin
 }
 
 async function readRecipes({ recipes, version }: Release, zk: Main.Session): Promise<Reading> {
-  const config = new recipes.Config(zk, '/app/config', { validate: (value) => value })
+  const config = new recipes.Config(zk, '/app/config', { validate: ANY_VALUE })
   await config.ready()
   await (await new recipes.Lock(zk, '/app/lock').acquire()).release()
   const reading: Reading = {

@@ -4,7 +4,7 @@ import type { Session, Shared } from '../../../lib/index.js'
 import type { Queue } from '../../../lib/recipes/index.js'
 import { eventually } from '../../support.js'
 import { isSince } from './service-forms.js'
-import { LOGIN, POISON, YEAR_MS, limitOf, textOf } from './service-reading.js'
+import { ANY_VALUE, LOGIN, POISON, YEAR_MS, limitOf, textOf } from './service-reading.js'
 import type { Jobs, Release } from './service-reading.js'
 
 const HOUR_MS = 3_600_000
@@ -101,7 +101,7 @@ export class Writer {
   async #writeRecipes(): Promise<void> {
     const [zk, { recipes, version }] = [this.#zk, this.#release]
     await new recipes.Counter(zk, '/app/counter').add(41)
-    await new recipes.Config(zk, '/app/config', { validate: (value) => value }).set({
+    await new recipes.Config(zk, '/app/config', { validate: ANY_VALUE }).set({
       theme: 'dark',
     })
     await new recipes.Lock(zk, '/app/lock').acquire()

@@ -14,6 +14,7 @@ import {
   singleton,
 } from 'vivarium/recipes'
 import type { Journal } from './journal.js'
+import { schema } from '../../schema.js'
 
 const SHARDS = 8
 const TICK_MS = 500
@@ -50,7 +51,7 @@ export class Endless {
     this.#journal = journal
     this.#group = new GroupMembership(zk, '/workers')
     this.#cache = new Cache(zk, '/present')
-    this.#config = new Config(zk, '/mark', { validate: Number, initial: 0 })
+    this.#config = new Config(zk, '/mark', { validate: schema(Number), initial: 0 })
     this.#set = new ConfigSet(zk, '/marks')
     void this.#group.join(process.pid)
     const options = { sessionTimeout: zk.timeout }

@@ -29,6 +29,7 @@ import {
 import type { Lockable } from 'vivarium/recipes'
 import { nowMs } from './journal.js'
 import type { Journal } from './journal.js'
+import { schema } from '../../schema.js'
 
 /** All workers contend for the same locks during this time. Then they use new ones. */
 const SHARED_KEY_MS = 5000
@@ -121,7 +122,7 @@ export const ROUTES: Readonly<Record<string, (call: Call) => Promise<unknown>>> 
   cache: async ({ zk, path, key }) => {
     const cache = new Cache(zk, path, { encoding: 'json' })
     try {
-      const config = new Config(zk, path, { validate: String })
+      const config = new Config(zk, path, { validate: schema(String) })
       await config.set(key + PAYLOAD).finally(() => config.close())
       assert.equal((await cache.ready()).get(path)?.data, key + PAYLOAD)
       await zk.deleteRecursive(`/keys/${key}`)
@@ -131,7 +132,7 @@ export const ROUTES: Readonly<Record<string, (call: Call) => Promise<unknown>>> 
   },
 
   config: async ({ zk, path, key }) => {
-    const config = new Config(zk, path, { validate: String, initial: key })
+    const config = new Config(zk, path, { validate: schema(String), initial: key })
     try {
       assert.equal(await config.update((value) => value + PAYLOAD), key + PAYLOAD)
       await zk.deleteRecursive(`/keys/${key}`)

@@ -12,12 +12,13 @@ import {
   Queue,
 } from '../../../../lib/recipes/index.js'
 import { namesIn, scene, watchesOf } from '../support.js'
+import { schema } from '../../../schema.js'
 
 /** Each function registers a listener that calls `call` after a change of `/app` or `/lock`. */
 const LISTENERS: Record<string, (session: Session, call: () => void) => void> = {
   cache: (session, call) => void new Cache(session, '/app').on('change', call),
   config: (session, call) =>
-    void new Config(session, '/app/a', { validate: String }).on('change', call),
+    void new Config(session, '/app/a', { validate: schema(String) }).on('change', call),
   configSet: (session, call) => void new ConfigSet(session, '/app').on('change', call),
   group: (session, call) => void new GroupMembership(session, '/app').on('join', call),
   lost: (session, call) => {

@@ -17,6 +17,7 @@ import {
 } from '../../../../lib/recipes/index.js'
 import type * as frame from './frame.js'
 import type { Property, Trial } from './frame.js'
+import { schema } from '../../../schema.js'
 
 type Subject = frame.Subject<Coordinator>
 type User = frame.User<Coordinator>
@@ -154,7 +155,7 @@ const SHARED: Record<string, (session: Coordinator, path: string) => Shared> = {
   },
   '/cache': (session, path) => {
     const cache = new Cache(session, path, { encoding: 'json' })
-    const config = new Config(session, path, { validate: Number })
+    const config = new Config(session, path, { validate: schema(Number) })
     return {
       write: (value) => config.set(value),
       read: async () => (await cache.ready()).get(path)?.data,
@@ -255,7 +256,7 @@ function startMadeAnew(trial: Trial): Subject {
     use: (user) => {
       const { session, dice } = user
       const counter = new Counter(session, '/counter')
-      const config = new Config(session, '/config', { validate: Number, initial: 0 })
+      const config = new Config(session, '/config', { validate: schema(Number), initial: 0 })
       const queue = new Queue(session, '/queue')
       const count = async (path: string, add: (n: number) => Promise<number>): Promise<void> => {
         const n = dice.chance(0.2) ? 1000 + dice.integer(100_000) : 1
@@ -313,7 +314,7 @@ function startAccess(trial: Trial): Subject {
       for (const path of paths) await session.patient.createPath(path, '0', { acl: ACL })
       const n = isOwner ? 1 : FORBIDDEN
       const store = new Store(session, '/store', { ttl: 1000 })
-      const config = new Config(session, '/config', { validate: Number })
+      const config = new Config(session, '/config', { validate: schema(Number) })
       const set = new ConfigSet(session, '/set')
       const add = (): Promise<number> => new Counter(session, '/counter').add(n)
       const writes: (() => Promise<unknown>)[] = [

@@ -4,6 +4,7 @@ import { Cache, Config, ConfigSet, GroupMembership } from '../../../../lib/recip
 import type { Membership } from '../../../../lib/recipes/index.js'
 import type { Coordinator } from '../../../../lib/index.js'
 import type { Property, Subject, Trial, User } from './frame.js'
+import { schema } from '../../../schema.js'
 
 /** Returns the czxid, mzxid and cversion of all znodes of a subtree by path. */
 function treeOf(session: Coordinator, path: string): Map<string, string> {
@@ -395,7 +396,10 @@ const config: Property<Coordinator> = {
       // The process next to the leader can win every update.
       isUnfair: true,
       use: async (user) => {
-        const shown = new Config(user.session, '/number', { validate, initial: 0 })
+        const shown = new Config(user.session, '/number', {
+          validate: schema(validate),
+          initial: 0,
+        })
         let last = -1
         const look = (): void => {
           const { value } = shown

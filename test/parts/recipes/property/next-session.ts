@@ -14,6 +14,7 @@ import {
 import type { Membership, SingletonRun } from '../../../../lib/recipes/index.js'
 import type { ReplicaHandle, Session } from '../../../../lib/index.js'
 import type { Property, User } from './frame.js'
+import { schema } from '../../../schema.js'
 
 const [CONFIG, SET, GROUP, JOB] = ['/config', '/set', '/group', 'job']
 /**
@@ -38,7 +39,7 @@ class Belongings {
 
   constructor(session: Session, number: number, runs: Set<SingletonRun>) {
     this.#number = number
-    this.#config = new Config(session, CONFIG, { validate: Number, initial: 0 })
+    this.#config = new Config(session, CONFIG, { validate: schema(Number), initial: 0 })
     this.#config.on('end', (error) => (this.isOver = codeOf(error) !== 'SESSION_EXPIRED'))
     this.#config.on('change', (value) => (this.#told = value))
     this.#set = new ConfigSet(session, SET)

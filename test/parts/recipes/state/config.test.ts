@@ -3,6 +3,7 @@ import test from 'ava'
 import { Config, ConfigSet } from '../../../../lib/recipes/index.js'
 import { warningsLike } from '../../../support.js'
 import { codeOf, reasonOf, scene, watchesOf } from '../support.js'
+import { schema } from '../../../schema.js'
 
 interface Limits {
   readonly perSecond: number
@@ -17,10 +18,13 @@ function limits(value: unknown): Limits {
 test('the first call of `ready` writes the initial value, and all processes see each change', async (t) => {
   const { world, sessions } = await scene(t)
   const make = (index: 0 | 1): Config<Limits> =>
-    new Config(sessions[index], '/app/limits', { validate: limits, initial: { perSecond: 1 } })
+    new Config(sessions[index], '/app/limits', {
+      validate: schema(limits),
+      initial: { perSecond: 1 },
+    })
   const [one, two] = [make(0), make(1)]
   t.is(two.value.perSecond, 1)
-  t.is(two.version, -1)
+  t.is(two.version, undefined)
   t.deepEqual(await Promise.all([one.ready(), two.ready()]), [{ perSecond: 1 }, { perSecond: 1 }])
   const told: unknown[] = []
   two.on('change', (value, version) => told.push([value.perSecond, version]))
@@ -34,7 +38,7 @@ test('the first call of `ready` writes the initial value, and all processes see 
 test('after an invalid value, the last valid one stays and `invalid` fires', async (t) => {
   const { sessions } = await scene(t)
   const [one] = sessions
-  const config = new Config(one, '/limits', { validate: limits })
+  const config = new Config(one, '/limits', { validate: schema(limits) })
   t.throws(() => config.value, { code: 'NO_NODE' })
   const ready = config.ready()
   await one.create('/limits', 'nonsense')
@@ -58,8 +62,8 @@ test('after an invalid value, the last valid one stays and `invalid` fires', asy
 test('an invalid value that was stored before is reported at once, with its path and the reason', async (t) => {
   const { sessions } = await scene(t)
   const [one, two] = sessions
-  await new Config(one, '/limits', { validate: Number, initial: 1 }).ready()
-  const config = new Config(two, '/limits', { validate: limits, initial: { perSecond: 1 } })
+  await new Config(one, '/limits', { validate: schema(Number), initial: 1 }).ready()
+  const config = new Config(two, '/limits', { validate: schema(limits), initial: { perSecond: 1 } })
   await t.throwsAsync(config.ready(), { code: 'BAD_DATA', message: /\/limits.*no limits/ })
   await one.setData('/limits', '{"perSecond":2}')
   t.deepEqual(await config.ready(), { perSecond: 2 })
@@ -80,7 +84,7 @@ test.serial('`ready` warns if the process that was writing the values has died',
 
 test('concurrent updates of several processes all take effect', async (t) => {
   const { sessions } = await scene(t)
-  const options = { validate: limits, initial: { perSecond: 0 } }
+  const options = { validate: schema(limits), initial: { perSecond: 0 } }
   const configs = sessions.map((session) => new Config(session, '/limits', options))
   const more = ({ perSecond }: Limits): Limits => ({ perSecond: perSecond + 1 })
   await Promise.all(configs.flatMap((config) => [1, 2, 3, 4].map(() => config.update(more))))
@@ -90,7 +94,7 @@ test('concurrent updates of several processes all take effect', async (t) => {
 test('an iterator returns the newest value, and throws the error that ended the session', async (t) => {
   const { world, sessions } = await scene(t)
   const [one] = sessions
-  const config = new Config(one, '/limits', { validate: limits, initial: { perSecond: 0 } })
+  const config = new Config(one, '/limits', { validate: schema(limits), initial: { perSecond: 0 } })
   const seen = config[Symbol.asyncIterator]()
   t.is((await seen.next()).value?.perSecond, 0)
   for (const perSecond of [1, 2, 3]) await config.set({ perSecond })
@@ -185,7 +189,7 @@ test('`replace` never shows a part of the values, for any number of values and a
 test('a closed object leaves no watch behind, and invalid names are refused', async (t) => {
   const { sessions } = await scene(t)
   const [one] = sessions
-  const config = new Config(one, '/a', { validate: limits })
+  const config = new Config(one, '/a', { validate: schema(limits) })
   const set = new ConfigSet(one, '/b', { ready: true })
   config.close()
   set.close()
@@ -223,12 +227,12 @@ test('an empty znode has no value yet: `ready` waits for one, or writes `initial
   const [one, two] = sessions
   const validate = (value: unknown): number => (value as { port: number }).port.valueOf()
   await Promise.all([two.create('/later'), two.create('/initial')])
-  const waiting = new Config(one, '/later', { validate }).ready()
+  const waiting = new Config(one, '/later', { validate: schema(validate) }).ready()
   await world.advance(1000)
   await two.setData('/later', '{"port":80}')
   t.is(await waiting, 80)
   const strict = (value: unknown): number => (value as number).valueOf()
-  t.is(await new Config(one, '/initial', { validate: strict, initial: 5 }).ready(), 5)
+  t.is(await new Config(one, '/initial', { validate: schema(strict), initial: 5 }).ready(), 5)
   t.is(one.getDataSync('/initial', { encoding: 'json' }).data, 5)
 })
 
@@ -236,7 +240,7 @@ test('ten times the concurrent updates cost ten times the writes', async (t) => 
   const [zk] = (await scene(t)).sessions
   const before = zk.replica.status().lastZxid
   const update = (): Promise<number> =>
-    new Config(zk, '/n', { validate: Number, initial: 0 }).update((n) => n + 1)
+    new Config(zk, '/n', { validate: schema(Number), initial: 0 }).update((n) => n + 1)
   t.is(Math.max(...(await Promise.all(Array.from({ length: 40 }, update)))), 40)
   t.true(zk.replica.status().lastZxid - before <= 3 * 40)
 })
@@ -248,7 +252,7 @@ test('an invalid value without a listener warns once, and the warning does not q
     if (typeof value === 'number') return value
     throw new Error(`${JSON.stringify(value)} is no number`)
   }
-  const config = new Config(one, '/unheard', { validate, initial: 1 })
+  const config = new Config(one, '/unheard', { validate: schema(validate), initial: 1 })
   await config.ready()
   for (const data of ['"secret"', 'secret', '2', 'secret', '3']) await one.setData('/unheard', data)
   config.on('invalid', () => undefined)

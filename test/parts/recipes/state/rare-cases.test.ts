@@ -13,6 +13,7 @@ import { ensemble } from '../../../virtual-time.js'
 import { simulated } from '../../client/simulated.js'
 import { errorWith, fakeSession } from '../fake-session.js'
 import { namesIn, watchesOf } from '../support.js'
+import { schema } from '../../../schema.js'
 
 const validate = (value: unknown): unknown => value
 
@@ -27,7 +28,7 @@ test('each refusal of a counter, a config or a config set names its cause', asyn
   const bad = 0.5 as never
   const [counter, config, set] = [
     new Counter(zk, '/n'),
-    new Config(zk, '/c', { validate }),
+    new Config(zk, '/c', { validate: schema(validate) }),
     new ConfigSet(zk, '/set', { ready: true }),
   ]
   await counter.set(Number.MAX_SAFE_INTEGER)
@@ -38,9 +39,12 @@ test('each refusal of a counter, a config or a config set names its cause', asyn
     [() => counter.add(2), /^cannot add 2 to the counter's value 9007199254740991: the sum/],
     [
       () => new Config(zk, '/c', undefined as never),
-      /^option 'validate' must be a function, not undefined$/,
+      /^option 'validate' must be a function or a Standard Schema, not undefined$/,
     ],
-    [() => new Config(zk, '/c', { validate, resume: bad }), /^option 'resume' must/],
+    [
+      () => new Config(zk, '/c', { validate: schema(validate), resume: bad }),
+      /^option 'resume' must/,
+    ],
     [() => config.update(bad), /^the first argument of Config.update\(\) must be a function$/],
     [
       () => config.update(validate),
@@ -89,7 +93,7 @@ test('live objects report only changes of their own data, until they are dispose
   const zk = await alone(t)
   await zk.create('/a', '')
   const [config, set, cache] = [
-    new Config(zk, '/a', { validate, initial: 1 }),
+    new Config(zk, '/a', { validate: schema(validate), initial: 1 }),
     new ConfigSet(zk, '/a'),
     new Cache(zk, '/a'),
   ]

@@ -12,6 +12,7 @@ import { override, recordMultis } from '../recorded-multis.js'
 import type { Fault } from '../recorded-multis.js'
 import { failure, opText, outcomeOf } from '../scripted-session.js'
 import { namesIn, watchesOf } from '../support.js'
+import { schema } from '../../../schema.js'
 
 function validate(value: unknown): number {
   if (typeof value !== 'number') throw new TypeError('no number')
@@ -96,13 +97,13 @@ test('a replace that fails releases the set, and restores `ready` only before it
 
 test('`ready` of a config repeats only a read that had no leader', async (t) => {
   const { zk } = await start(t)
-  const config = new Config(zk, '/c', { validate, initial: 1 })
+  const config = new Config(zk, '/c', { validate: schema(validate), initial: 1 })
   for (const [method, code, outcome] of [
     ['exists', 'NO_AUTH', 'NO_AUTH'],
     ['create', 'NO_AUTH', 'NO_AUTH'],
     ['exists', 'CONNECTION_LOSS', 1],
   ] as const) {
-    t.is(config.version, -1)
+    t.is(config.version, undefined)
     failOnce(zk.patient, method, code)
     t.is(await outcomeOf(config.ready()), outcome)
   }
@@ -111,7 +112,7 @@ test('`ready` of a config repeats only a read that had no leader', async (t) => 
 test('a config warns once of a run of invalid values, unless they are empty or have a listener', async (t) => {
   const { zk } = await start(t)
   const warnings = warningsLike(t, /^the value at \/warned is invalid, so this process does not/)
-  const config = new Config(zk, '/warned', { validate, initial: 1 })
+  const config = new Config(zk, '/warned', { validate: schema(validate), initial: 1 })
   await config.ready()
   const counts = []
   for (const data of ['', '"a"', '"b"', '2', '"c"', '3', '"d"']) {
@@ -131,7 +132,7 @@ test('live objects keep their values while reads fail, and catch up afterwards',
   await other.createPath('/p/a', '1')
   await other.createPath('/p/b/c', '1')
   const cache = new Cache(zk, '/p', { encoding: 'json' })
-  const config = new Config(zk, '/p/a', { validate })
+  const config = new Config(zk, '/p/a', { validate: schema(validate) })
   const events: string[] = []
   cache.on('change', ({ kind, path }) => events.push(`${kind} ${path}`))
   const values = (): unknown[] => [cache.get('/p/a')?.data, config.value, cache.size]
@@ -145,7 +146,9 @@ test('live objects keep their values while reads fail, and catch up afterwards',
   await other.setData('/p/a', '2')
   await other.deleteRecursive('/p/b')
   t.deepEqual(values(), [1, 1, 4])
-  t.throws(() => new Config(zk, '/p/a', { validate }).value, { code: 'CONNECTION_LOSS' })
+  t.throws(() => new Config(zk, '/p/a', { validate: schema(validate) }).value, {
+    code: 'CONNECTION_LOSS',
+  })
   override(zk.local, { existsSync })
   t.deepEqual(values(), [2, 2, 2])
   await other.create('/p/d', '1')

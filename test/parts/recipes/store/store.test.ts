@@ -4,6 +4,7 @@ import test from 'ava'
 import { DELETE, Store } from '../../../../lib/recipes/index.js'
 import type { StoreChange } from '../../../../lib/recipes/index.js'
 import { codeOf, namesIn, reasonOf, scene, stepClock, watchesOf } from '../support.js'
+import { schema } from '../../../schema.js'
 
 const HOUR = 3_600_000
 const ODD_KEYS = ['', '/', '..', 'a/b', '\0', '\ud800', '😀', '__proto__', '\u0001'.repeat(1024)]
@@ -131,7 +132,10 @@ test('validate refuses a write, and a stored value that it refuses counts as abs
     if (typeof value !== 'string') throw error
     return value.toUpperCase()
   }
-  const [loose, strict] = [new Store(sessions[0], '/s'), new Store(sessions[0], '/s', { validate })]
+  const [loose, strict] = [
+    new Store(sessions[0], '/s'),
+    new Store(sessions[0], '/s', { validate: schema(validate) }),
+  ]
   const invalid: string[] = []
   strict.on('invalid', (_, key) => invalid.push(key))
   t.is(await reasonOf(strict.set('k', 1 as never)), error)

@@ -11,6 +11,7 @@ import { warningsLike } from '../../../support.js'
 import { IS_THOROUGH } from '../../../thorough.js'
 import { simulated } from '../../client/simulated.js'
 import { codeOf, reasonOf, scene } from '../support.js'
+import { schema } from '../../../schema.js'
 
 const MIB = 1024 * 1024
 const DAY_MS = 86_400_000
@@ -303,7 +304,7 @@ test.serial('reading all values does not keep all of them decoded', async (t) =>
   const writer = new Store(session, '/store')
   await flood((key) => writer.set(key, { list: Array.from({ length: 100 }, () => 0) }), 2000)
   let decoded = 0
-  const store = new Store(session, '/store', { validate: (value) => (decoded++, value) })
+  const store = new Store(session, '/store', { validate: schema((value) => (decoded++, value)) })
   const first = store.get('stranger-0')
   t.deepEqual([store.get('stranger-0'), decoded], [first, 1])
   t.is([...store.values()].length, 2000)

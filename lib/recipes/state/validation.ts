@@ -1,14 +1,13 @@
 /**
- * The option `validate` of queues, stores, topics and settings: its types, and the code that runs a
+ * The option `validate` of `open`'s objects and of the recipes: its types, and the code that runs a
  * schema or a function on a value.
  */
-import { isDeepStrictEqual } from 'node:util'
-import { escaped } from '../core/base/brief.js'
-import { isBytes, isPromise, reasonOf } from '../core/base/kind.js'
-import { badArguments, describe } from '../app/api/arguments.js'
-import { handled } from '../app/api/deferred.js'
-import { refusalError } from '../app/api/refusal.js'
-import { copyValue } from '../app/api/value-text.js'
+import { escaped } from '../../core/base/brief.js'
+import { isBytes, isPromise, reasonOf } from '../../core/base/kind.js'
+import { badArguments, describe } from '../../app/api/arguments.js'
+import { handled } from '../../app/api/deferred.js'
+import { refusalError } from '../../app/api/refusal.js'
+import { copyValue } from '../../app/api/value-text.js'
 
 /** The number of a schema's issues that an error names. */
 const ISSUES_MAX = 5
@@ -127,8 +126,9 @@ export type InputOf<V, T> = Or<
   OutputOf<V, T>
 >
 
-export function checkValidator(validator: unknown): void {
-  if (validator === undefined || typeof validator === 'function' || isSchema(validator)) return
+export function checkValidator(validator: unknown, isRequired = false): void {
+  if (validator === undefined && !isRequired) return
+  if (typeof validator === 'function' || isSchema(validator)) return
   throw badArguments(
     `option 'validate' must be a function or a Standard Schema, not ${describe(validator)}`,
   )
@@ -156,23 +156,12 @@ export function validated<T>(validator: Validator<T> | undefined, value: unknown
   throw refusalError({ code: 'BAD_DATA', message })
 }
 
-/**
- * Checks that `validate` is idempotent for this result. `update` stores a value that is derived
- * from a result of `validate`, and the next read validates that value again. A conversion such as
- * "multiply by 100" would then be applied twice.
- *
- * @throws TypeError (`BAD_ARGUMENTS`) if the second pass changes or refuses the result.
- */
-export function checkSecondPass<T>(check: (value: unknown) => T, result: T): void {
-  try {
-    if (isDeepStrictEqual(check(asStored(result)), result)) return
-    // oxlint-disable-next-line errors/named-catch -- a program's `validate` can throw anything
-  } catch {
-    // The error below has the advice.
-  }
-  throw badArguments(
-    "update needs a 'validate' that leaves its own result unchanged, but this one converts it again or refuses it. Use set",
-  )
+/** Returns the value to use, or throws if the value is invalid. */
+export type Parse<T = unknown> = (value: unknown) => T
+
+/** Returns a schema whose result is that of `parse`. */
+export function schemaOf<T>(parse: Parse<T>): StandardSchema<T> {
+  return { '~standard': { validate: (value) => ({ value: parse(value) }) } }
 }
 
 /** Returns a copy of the value as a reader would get it. */
