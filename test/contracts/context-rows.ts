@@ -15,7 +15,6 @@ import type * as Recipes from '../../lib/recipes/index.js'
 import { freePorts } from '../support.js'
 import { BUILD, load, tenant, vivarium } from './context-scene.js'
 import type { Kind, RealScene, VirtualScene } from './context-scene.js'
-import { schema } from '../schema.js'
 
 const recipes: typeof Recipes = await load('lib/recipes/index')
 const { Cache, Config, ConfigSet, GroupMembership, PersistentEphemeral, Queue, Store } = recipes
@@ -75,7 +74,7 @@ const times = (count: number, run: (n: number) => unknown) =>
 const endless = (call: Promise<unknown>): void => void call.catch(() => undefined)
 const asIs = (value: unknown): unknown => value
 /** A validator that refuses the value 'bad'. */
-const strict = (see: See) => (value: unknown) => see() ?? (value === 'bad' ? fail() : value)
+const strict = (see: See) => (value: unknown) => see() ?? (value === 'bad' ? fail() : true)
 /** Like the query of a database library, it starts its work only when it is awaited. */
 const lazy = (see: See): Foreign => ({
   // oxlint-disable-next-line unicorn/no-thenable
@@ -318,7 +317,7 @@ export const VIRTUAL_ROWS: readonly Row<VirtualScene>[] = [
   {
     of: 'Store.update SharedStore.update Config.update SharedSettings.update',
     async give({ zk, shared, other }, _, store, named, config, settings) {
-      const options = { initial: 0, validate: schema(asIs) }
+      const options = { initial: 0, validate: () => true }
       await new Store(zk, '/store').update(
         'k',
         overtaken(store, () => new Store(other.zk, '/store').set('k', 9)),
@@ -358,10 +357,7 @@ export const VIRTUAL_ROWS: readonly Row<VirtualScene>[] = [
         'maker',
         () =>
           [
-            new Store(zk, `/${name}`, { validate: schema(strict(validate)) }).on(
-              'invalid',
-              invalid,
-            ),
+            new Store(zk, `/${name}`, { validate: strict(validate) }).on('invalid', invalid),
             shared.queue(name, { validate: () => named() ?? true }),
             shared.topic(name, {
               validate: { '~standard': { validate: (value: unknown) => schema() ?? { value } } },
@@ -377,7 +373,7 @@ export const VIRTUAL_ROWS: readonly Row<VirtualScene>[] = [
     of: 'StoreEvents.change StoreEvents.invalid StoreOptions.validate SharedStore.onChange',
     give({ zk, shared }, _, change, invalid, validate, named) {
       shared.store('one').onChange(named)
-      return new Store(zk, '/stores/one', { validate: schema(strict(validate)) })
+      return new Store(zk, '/stores/one', { validate: strict(validate) })
         .on('change', change)
         .on('invalid', invalid)
         .ready()
@@ -391,7 +387,7 @@ export const VIRTUAL_ROWS: readonly Row<VirtualScene>[] = [
   {
     of: 'ConfigOptions.validate ConfigEvents.change ConfigEvents.invalid ConfigEvents.resume ConfigEvents.end SharedSettings.onChange',
     async give({ zk, shared }, _, validate, change, invalid, resume, end, named) {
-      const config = new Config(zk, '/settings/one', { validate: schema(strict(validate)) })
+      const config = new Config(zk, '/settings/one', { validate: strict(validate) })
       config.on('change', change).on('invalid', invalid).on('resume', resume).on('end', end)
       ;(await shared.settings('one', { initial: 0 })).onChange(named)
     },

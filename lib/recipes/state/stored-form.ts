@@ -97,7 +97,7 @@ function hasParts(value: unknown): value is Record<string, unknown> {
 
 /** True if two results differ although the clock has not moved, so never because of the time. */
 function isRandom(run: () => unknown): boolean {
-  // oxlint-disable-next-line no-restricted-globals, no-restricted-properties -- a schema reads this clock, not the session's
+  // oxlint-disable-next-line no-restricted-globals -- a schema reads this clock, not the session's
   const now = (): number => Date.now()
   for (let count = 0; count < COMPARISONS_MAX; count++) {
     const [startMs, first, second, endMs] = [now(), run(), run(), now()]

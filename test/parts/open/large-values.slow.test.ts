@@ -38,13 +38,11 @@ test('the error of validate comes before that of the size', async (t) => {
   const { one } = await services(t, 'replicas')
   const validate = (value: unknown): boolean => value !== TEXT
   const queue = one.queue<unknown>('q', { validate })
-  const store = one.store<unknown>('s', { validate })
   const settings = await one.settings<unknown>('s', { initial: {}, validate })
   await settings.set({ hidden: 1 })
   const calls: ((value: unknown) => Promise<unknown>)[] = [
     (value) => queue.put(value),
     (value) => queue.schedule('a', { every: 1000 }, value),
-    (value) => store.update('k', () => value),
     (value) => settings.set(value),
     (value) => settings.update(() => value),
   ]

@@ -1,13 +1,7 @@
 /** The results of `open` for sessions in virtual time. */
 import type { ExecutionContext } from 'ava'
 import { open } from '../../../lib/index.js'
-import type {
-  Coordinator,
-  OpenOptions,
-  Session,
-  Shared,
-  StandardSchema,
-} from '../../../lib/index.js'
+import type { Coordinator, OpenOptions, Session, Shared } from '../../../lib/index.js'
 import type { Ensemble } from '../../../lib/testing/index.js'
 import { ClientMachine } from '../../simulation/clients/client-machine.js'
 import { connectFrom, simulated } from '../client/simulated.js'

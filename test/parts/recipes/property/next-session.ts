@@ -58,7 +58,7 @@ class Belongings {
 
   /** Returns a violation in words. */
   violation(): string | undefined {
-    const { version } = this.#config
+    const { version = -1 } = this.#config
     if (version < this.#version) return `version ${version} is shown after ${this.#version}`
     this.#version = version
     const numbers = [...this.#group.members.values()].map(({ metadata }) => metadata)

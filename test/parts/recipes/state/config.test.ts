@@ -199,7 +199,7 @@ test('a closed object leaves no watch behind, and invalid names are refused', as
   await t.throwsAsync(set.change({ ready: 1 }), wrong)
   await t.throwsAsync(set.change({ a: () => 1 }), wrong)
   await t.throwsAsync(new ConfigSet(one, '/c').replace({}), wrong)
-  t.throws(() => new Config(one, '/a', {} as unknown as { validate: typeof limits }), wrong)
+  t.throws(() => new Config(one, '/a', {} as unknown as { validate: () => true }), wrong)
 })
 
 test('an aborted `replace` leaves complete values complete, and incomplete values incomplete', async (t) => {
