@@ -15,7 +15,8 @@ interface Settings {
 
 /** A schema of zod or a similar library also works. */
 function isSettings(value: unknown): value is Settings {
-  return typeof (value as Partial<Settings> | null)?.greeting === 'string'
+  if (typeof (value as Partial<Settings> | null)?.greeting === 'string') return true
+  throw new Error('settings are { greeting: string }')
 }
 
 if (isWorker) {

@@ -584,11 +584,7 @@ test('every recipe names a forgotten await', async (t) => {
   const names =
     'Barrier Cache Config ConfigSet Counter DoubleBarrier GroupMembership LeaderElection Lock Locks PersistentEphemeral Queue RateLimiter ReadWriteLock Rendezvous Semaphore SimpleLock Store Topic'
   for (const name of names.split(' '))
-    t.throws(
-      () => Reflect.construct(Reflect.get(recipes, name), [pending, '/x', 2]),
-      expected,
-      name,
-    )
+    t.throws(() => Reflect.construct(Reflect.get(recipes, name), [pending, '/x']), expected, name)
   for (const start of [schedule, shards, singleton])
     await t.throwsAsync(Reflect.apply(start, undefined, [pending, 'x']), expected)
 })

@@ -60,7 +60,6 @@ test('a group at the root lists its members by age, and a removed listener hears
   group.on('end', (error) => events.push(codeOf(error)))
   for (const name of ['b', 'c', 'a']) await group.join(1, { name })
   t.deepEqual([...(await new GroupMembership(zk, '/').ready()).members.keys()], ['b', 'c', 'a'])
-  t.is(group.members.get('a'), group.members.get('a'))
   await zk.close()
   t.deepEqual(events, ['SESSION_CLOSED'])
 })
