@@ -1,4 +1,4 @@
-/** Saves processor time. AVA loads this file before each test file (ava.config.js). */
+/** Settings of a test's process. AVA loads this file before each test file (ava.config.js). */
 import { setFlagsFromString } from 'node:v8'
 
 // Node 20 spends a fifth of a short test on optimizing code that is hardly used again. Later
@@ -10,3 +10,6 @@ if (!process.env['VIVARIUM_TEST_SOURCE_MAPS']) {
   process.setSourceMapsEnabled(false)
   process.execArgv = process.execArgv.filter((flag) => flag !== '--enable-source-maps')
 }
+
+// A replica that a test has made fail would end the process with code 1.
+for (const event of ['beforeExit', 'exit']) process.once(event, () => (process.exitCode ??= 0))

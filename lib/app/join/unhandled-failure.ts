@@ -5,7 +5,6 @@
 import { explain } from '../../core/base/explanation.js'
 import { warn } from '../api/warning.js'
 import type { Session } from '../session/session.js'
-import type { OpenReplica } from './replica-handle.js'
 
 /** The sessions that have failed since this thread's last `join`, which replaces earlier ones. */
 let failed: Session[] = []
@@ -16,19 +15,16 @@ export function watchForFailure(session: Session): void {
     if (session.state !== 'failed') return
     session.off('state', onState)
     failed.push(session)
-    process.off('beforeExit', onIdle).once('beforeExit', onIdle)
+    // `process.exit` emits only `exit`, which is too late for the warning.
+    for (const event of ['beforeExit', 'exit'] as const)
+      process.off(event, onEnd).once(event, onEnd)
   }
   session.on('state', onState)
 }
 
-function onIdle(): void {
+function onEnd(): void {
   const [first] = failed
-  if (first === undefined || process.exitCode !== undefined || failed.some(isClosed)) return
+  if (first === undefined || process.exitCode !== undefined) return
   process.exitCode = 1
   warn(`this process ends with code 1: ${explain(first.endReason)}`)
-}
-
-/** A program that closes its session has chosen to end. */
-function isClosed({ replica, scope }: Session): boolean {
-  return scope.target.closing !== undefined || (replica as OpenReplica).isClosed
 }

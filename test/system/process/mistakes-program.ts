@@ -4,7 +4,7 @@
  */
 import { once } from 'node:events'
 import type { Worker } from 'node:worker_threads'
-import { join, open } from 'vivarium'
+import { gracefulShutdown, join, open } from 'vivarium'
 import { Cache, schedule } from 'vivarium/recipes'
 
 const [dir = '', way] = process.argv.slice(2)
@@ -39,5 +39,6 @@ await zk.nextSession().catch(idle)
 if (way === 'close') await zk.close()
 if (way === 'closeReplica') await zk.replica.close()
 if (way === 'drain') await zk.drain()
+if (way === 'shutdown') gracefulShutdown(zk)()
 if (way === 'again') await (await join({ dir })).close()
 if (way === 'exitCode') process.exitCode = 0

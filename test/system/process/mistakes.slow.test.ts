@@ -7,7 +7,19 @@ import { Child, programPath, temporaryDirectory } from '../../support.js'
 
 const PROGRAM = programPath('system/process/mistakes-program.js')
 
-for (const way of ['open', 'onChange', 'join', 'catch', 'stopped', 'onError', 'listener', 'once']) {
+for (const way of [
+  'open',
+  'onChange',
+  'join',
+  'catch',
+  'stopped',
+  'onError',
+  'listener',
+  'once',
+  'close',
+  'closeReplica',
+  'drain',
+]) {
   test.serial(`a worker whose replica has failed ends with 1 (${way})`, async (t) => {
     const { code, stderr } = await Child.start(t, PROGRAM, [temporaryDirectory(t), way]).end()
     t.is(code, 1)
@@ -15,7 +27,7 @@ for (const way of ['open', 'onChange', 'join', 'catch', 'stopped', 'onError', 'l
   })
 }
 
-for (const way of ['close', 'closeReplica', 'exitCode', 'drain', 'again']) {
+for (const way of ['exitCode', 'again']) {
   test.serial(
     `a worker that chooses its end after a failure keeps its exit code (${way})`,
     async (t) => {
@@ -24,6 +36,11 @@ for (const way of ['close', 'closeReplica', 'exitCode', 'drain', 'again']) {
     },
   )
 }
+
+test.serial('a graceful shutdown after a failure of the replica ends with 1', async (t) => {
+  const { code } = await Child.start(t, PROGRAM, [temporaryDirectory(t), 'shutdown']).end()
+  t.is(code, 1)
+})
 
 test.serial('a ~ in a path gets one warning, and stays the name of a folder', async (t) => {
   const cwd = temporaryDirectory(t)
