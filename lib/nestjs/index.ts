@@ -83,9 +83,10 @@ export interface VivariumDynamicModule {
  * {@link VIVARIUM}. Import it once, in the root module.
  *
  * `app.close()` shuts down gracefully. Before the `onModuleDestroy` hook of any other module runs,
- * the HTTP server stops listening, and running requests and jobs finish. The shared state is closed
- * at the start of `onApplicationShutdown`, or earlier if a job outlasts `shutdownTimeout`. To
- * handle signals, use either `app.enableShutdownHooks()` or `gracefulShutdown`, but not both.
+ * the HTTP server stops listening, and running requests and jobs finish. Then WebSockets are
+ * disconnected. The shared state is closed at the start of `onApplicationShutdown`, or earlier if a
+ * job outlasts `shutdownTimeout`. To handle signals, use either `app.enableShutdownHooks()` or
+ * `gracefulShutdown`, but not both.
  *
  * If another provider's constructor or factory throws, Nest runs no hooks and exits. With
  * `abortOnError: false` or in a testing module it does not exit, so the shared state stays open.

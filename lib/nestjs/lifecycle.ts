@@ -37,7 +37,8 @@ export class Lifecycle {
   onModuleInit(): void {
     const server = this.#host.httpAdapter?.getHttpServer()
     // A third-party adapter may have another kind of server, which only Nest can close.
-    if (server instanceof Server && this.#plan.closesServer) this.#requests = [new Requests(server)]
+    if (server instanceof Server && this.#plan.closesServer)
+      this.#requests = [new Requests(server, { closesSockets: true })]
   }
 
   /**

@@ -3,7 +3,7 @@
 import { FakeProcess, outcomeOf } from '../../fake-process.js'
 import { once } from 'node:events'
 import { createServer, get } from 'node:http'
-import type { AddressInfo } from 'node:net'
+import type { AddressInfo, Socket } from 'node:net'
 import ava from 'ava'
 import { Jobs } from '../../../lib/app/session/lifecycle/jobs.js'
 import { SERVICE } from '../../../lib/app/session/service.js'
@@ -95,4 +95,19 @@ test('a request that outlasts the timeout is cut off, and the session stays open
   t.deepEqual([server.listening, drains], [false, []])
   server.closeAllConnections()
   await failed
+})
+
+test('the first hook disconnects WebSockets while the session is open', async (t) => {
+  const server = createServer().listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  const { lifecycle, drains } = scene(undefined, 'connected', server)
+  const { port } = server.address() as AddressInfo
+  const headers = { connection: 'upgrade', upgrade: 'websocket' }
+  get({ host: '127.0.0.1', port, agent: false, headers }).on('error', () => undefined)
+  const [, socket] = (await once(server, 'upgrade')) as [unknown, Socket]
+  t.teardown(() => void socket.destroy())
+  let isClosed = false
+  socket.on('close', () => (isClosed = true))
+  await lifecycle.onModuleDestroy()
+  t.deepEqual([isClosed, drains], [true, []])
 })
