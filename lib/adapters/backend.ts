@@ -16,7 +16,7 @@ import { attempt, handled } from '../app/api/deferred.js'
 import type { Coordinator } from '../app/session/coordinator.js'
 import { warn } from '../app/api/warning.js'
 import { checkTarget, targetOf } from './target.js'
-import type { SessionSource, Source } from './target.js'
+import type { SessionSource, Source, Target } from './target.js'
 
 /** The options that all store adapters have. */
 export interface BackendOptions {
@@ -69,6 +69,8 @@ const TIMER_MS_MAX = 2 ** 31 - 1
 
 export class Backend<T> {
   readonly opening: Promise<Opened<T>>
+  /** Set as soon as the session is known. */
+  #target: Target | undefined
   /**
    * True once a client has loaded the store. A replica has the data from the start, and does not
    * use this flag.
@@ -88,7 +90,8 @@ export class Backend<T> {
     if (timeoutMs !== undefined) checkDuration('timeout', timeoutMs, 1, TIMER_MS_MAX)
     if (maxKeys !== undefined) checkInteger('maxKeys', maxKeys, Number.MAX_SAFE_INTEGER)
     const open = (settled: Source): Opened<T> => {
-      const { session, path, service } = targetOf(settled, pathOrName)
+      this.#target = targetOf(settled, pathOrName)
+      const { session, path, service } = this.#target
       const timeout = timeoutMs ?? service?.timeoutMs ?? DEFAULT_TIME_BUDGET.callTimeoutMs
       const extension = timeoutMs === undefined ? service?.extension : undefined
       const limits: CallLimits = { timeout, [EXTENSION]: extension }
@@ -134,6 +137,17 @@ export class Backend<T> {
       const cause = isError(error) && codeOf(error) === 'OUTCOME_UNKNOWN' ? error.cause : undefined
       throw isTimeout(cause) ? cause : error
     }
+  }
+
+  /**
+   * Like `run`, for a write. A drain and `close` wait for it from now on, although `work` begins
+   * later.
+   */
+  write<R>(work: (opened: Opened<T>) => R | Promise<R>, mayBeLocal = false): Promise<R> {
+    const writing = this.run(work, mayBeLocal)
+    if (this.#target === undefined) return writing
+    const { session, path } = this.#target
+    return writing.finally(session.jobs.begin({ name: `a write to ${path}`, isWrite: true }))
   }
 
   /** Like `run`, but `work` sees all that any process has written before this call. */

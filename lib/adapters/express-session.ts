@@ -183,7 +183,7 @@ export class SessionStore extends Base {
     const saving = attempt(() => {
       const [copy, ttlMs] = [new JsonText(login), this.#ttlOf(login)]
       if (ttlMs > 0) return this.#save(id, login, copy, storeTtlOf(ttlMs))
-      return this.#backend.run(async ({ store }) => void (await store.delete(id)))
+      return this.#backend.write(async ({ store }) => void (await store.delete(id)))
     })
     return answerWrite(saving, callback)
   }
@@ -208,7 +208,7 @@ export class SessionStore extends Base {
   /** The same, with a callback. */
   touch(id: string, login: Login, callback?: Callback): void
   touch(id: string, login: Login, callback?: Callback): Promise<void> | void {
-    const touching = this.#backend.run(async ({ store }) => {
+    const touching = this.#backend.write(async ({ store }) => {
       const ttl = storeTtlOf(this.#ttlOf(login))
       const movedMs = Math.abs(ttl - (store.entry(id)?.ttl ?? 0))
       if (movedMs >= Math.min(ttl * TOUCH_SHARE, TOUCH_MS)) await store.touch(id, { ttl })
@@ -225,7 +225,7 @@ export class SessionStore extends Base {
   /** The same, with a callback. */
   destroy(id: string, callback?: Callback): void
   destroy(id: string, callback?: Callback): Promise<void> | void {
-    const deleting = this.#backend.run(async ({ store }) => void (await store.delete(id)))
+    const deleting = this.#backend.write(async ({ store }) => void (await store.delete(id)))
     const creation = this.#saves.get(id)?.creation
     // Few programs check the error of a logout, so the store retries the deletion itself.
     deleting.catch((error: unknown) =>
@@ -258,7 +258,7 @@ export class SessionStore extends Base {
   /** The same, with a callback. */
   clear(callback?: Callback): void
   clear(callback?: Callback): Promise<void> | void {
-    const clearing = this.#backend.run(({ store }) => store.clear())
+    const clearing = this.#backend.write(({ store }) => store.clear())
     return answerWrite(clearing, callback)
   }
 
@@ -298,7 +298,7 @@ export class SessionStore extends Base {
     if (isFirst) this.#storedIds.set(login, id)
     const save: Save = Object.assign(this.#saves.get(id) ?? {}, { copy, ttl })
     const earlier = save.done
-    const done = this.#backend.run(async ({ store }) => {
+    const done = this.#backend.write(async ({ store }) => {
       await (isStored ? replace(store, id, save) : store.set(id, copy as Login, { ttl }))
       // If the first save has failed, this save has found nothing to replace. It then throws the
       // error of the first.

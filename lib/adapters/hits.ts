@@ -78,7 +78,7 @@ export class Hits {
 
   /** Counts a hit, and resolves with the key's window. */
   add(key: string, windowMs: number): Promise<Window> {
-    return this.#backend.run((opened) => {
+    return this.#backend.write((opened) => {
       for (const each of this.#windowsMs) keepInterval(opened.session, opened.store.path, each)
       const storedKey = storedKeyOf(key)
       const add = (): Promise<Window> => this.#add(opened, storedKey, windowMs)
@@ -101,7 +101,7 @@ export class Hits {
    */
   subtract(key: string): Promise<Window | undefined> {
     const storedKey = storedKeyOf(key)
-    return this.#backend.run(async ({ store }) => {
+    return this.#backend.write(async ({ store }) => {
       const barrier = this.#barrierOf(storedKey)
       // The key has no hit in memory, but another process may have counted one. So this call syncs
       // first.
@@ -134,12 +134,12 @@ export class Hits {
   /** Sets the remaining time of the key's window. */
   async prolong(key: string, leftMs: number): Promise<void> {
     const options = { ttl: storeTtlOf(leftMs) }
-    await this.#backend.run(({ store }) => store.touch(storedKeyOf(key), options))
+    await this.#backend.write(({ store }) => store.touch(storedKeyOf(key), options))
   }
 
   async reset(key: string): Promise<void> {
     const storedKey = storedKeyOf(key)
-    await this.#backend.run(async ({ store }) => {
+    await this.#backend.write(async ({ store }) => {
       const barrier = this.#barrierOf(storedKey)
       if (barrier !== undefined) await barrier
       for (const sent of this.#subtractions)
@@ -149,7 +149,7 @@ export class Hits {
   }
 
   resetAll(): Promise<void> {
-    return this.#backend.run(async ({ store }) => {
+    return this.#backend.write(async ({ store }) => {
       const barriers = [...this.#barriers.values()]
       this.#barriers.clear()
       if (barriers.length > 0) await this.#setBarrier(undefined, Promise.all(barriers))

@@ -108,9 +108,10 @@ export class KeyvCache {
     const keysIn = (store: Store<unknown>): string[] =>
       [...store.keys()].filter((key) => matches(originalKeyOf(store, key)))
     try {
-      await this.#backend.runFresh(({ store }) =>
-        Promise.all(keysIn(store).map((key) => store.delete(key))),
-      )
+      await this.#backend.write(async ({ store }) => {
+        await store.ready()
+        await Promise.all(keysIn(store).map((key) => store.delete(key)))
+      })
     } catch (error) {
       this.#warn(error)
       if (isLostInOutage(error)) for (const key of this.#peek(keysIn) ?? []) this.#markStale(key)
@@ -148,7 +149,7 @@ export class KeyvCache {
   }
 
   async #write(key: string, work: (store: Store<unknown>) => Promise<boolean>): Promise<boolean> {
-    const writing = this.#backend.run(({ store }) => work(store))
+    const writing = this.#backend.write(({ store }) => work(store))
     this.#writing.set(key, writing)
     try {
       const result = await writing

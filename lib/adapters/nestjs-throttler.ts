@@ -85,7 +85,10 @@ export class ThrottlerStore {
   ): Promise<ThrottlerRecord> {
     const storedKey = storedKeyOf(JSON.stringify([throttlerName, key]))
     const max = Math.min(limit, BLOCKED_POINTS - 1)
-    return this.#backend.run((opened) => countHit(opened, storedKey, ttl, max, blockDuration), true)
+    return this.#backend.write(
+      (opened) => countHit(opened, storedKey, ttl, max, blockDuration),
+      true,
+    )
   }
 }
 

@@ -52,6 +52,7 @@ export class Outbox {
         name,
         onClose: () => this.#release(Infinity),
         isPipeline: true,
+        isWrite: true,
       })
     } else {
       this.#endJob?.()

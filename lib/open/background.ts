@@ -29,8 +29,7 @@ export interface Running extends AsyncDisposable {
    * Stops the work in this process; other processes continue. No further job starts, and the signal
    * of a running schedule, singleton or shard is aborted. Resolves when the running jobs have
    * ended, or when an outage has lasted for the `timeout` of `open`. Never rejects.
-   *
-   * Do not await it inside one of those jobs, because it waits for them.
+   * It does not wait for a job or listener that awaits it.
    */
   stop(): Promise<void>
 }
@@ -40,6 +39,8 @@ type Work = (signal: AbortSignal) => Promise<unknown>
 /**
  * Runs `work` with retries until it resolves or is stopped. The first call of `work` is
  * synchronous.
+ *
+ * @param context Also identifies the calls of the program that `stop` waits for.
  */
 export function inBackground(service: OpenService, context: ErrorContext, work: Work): Running {
   log.debug('%s %s: background work starts', context.kind, context.name)
@@ -51,7 +52,8 @@ export function inBackground(service: OpenService, context: ErrorContext, work: 
     log.debug('%s %s: background work has ended', context.kind, context.name)
     jobs.unawaitedWork -= 1
   })
-  const stop = async (): Promise<void> => {
+  const stop = (): Promise<void> => jobs.calls.outcomeOf(context, end(), () => Promise.resolve())
+  const end = async (): Promise<void> => {
     log.debug('%s %s: stop() waits for the running work', context.kind, context.name)
     stopping.abort()
     let off = (): void => undefined
@@ -74,18 +76,52 @@ export async function deliver(
   context: ErrorContext,
   call: () => unknown,
 ): Promise<void> {
-  if (isListening(service, context)) await callListener(service, context, call)
+  if (!isListening(service, context)) return
+  const end = beginCall(service, context, listenerJob(context))
+  await callListener(service, context, call)
+  end()
 }
 
-/** Like `deliver`, for the event of a job, which may end during a drain. */
-export async function callListener(
+/**
+ * Returns a function that calls listeners in order, each after the promise of the one before. It is
+ * for the events of jobs, which may end during a drain. A drain waits for all these calls.
+ */
+export function inOrder(
+  service: OpenService,
+  context: ErrorContext,
+): (listener: () => unknown) => void {
+  // `stop` does not wait for these calls.
+  const own = { ...context }
+  let last: Promise<void> | undefined
+  return (listener) => {
+    const end = service.session.jobs.begin(listenerJob(own))
+    const call = (): Promise<void> | undefined => {
+      try {
+        const result = listener()
+        if (isPromise(result)) return callListener(service, own, () => result)
+      } catch (error) {
+        service.report(error, own)
+      }
+      return undefined
+    }
+    const calling = last === undefined ? call() : last.then(call)
+    if (calling === undefined) return end()
+    const ended = calling.then(() => {
+      if (last === ended) last = undefined
+      end()
+    })
+    last = ended
+  }
+}
+
+/** Resolves when the listener has finished, or awaits a shutdown that waits for it. */
+function callListener(
   service: OpenService,
   context: ErrorContext,
   call: () => unknown,
 ): Promise<void> {
-  const end = beginCall(service, context, listenerJob(context))
-  await service.guard(context, call)
-  end()
+  const { jobs } = service.session
+  return jobs.calls.listener([context, jobs, jobs.all], service.guard(context, call))
 }
 
 /** By the listener's own context. A shutdown begins no call that may not fit. */
@@ -159,7 +195,7 @@ export function listening<T>(
       const result = listener(event)
       if (!isPromise(result)) return
       isBusy = true
-      track(service.guard(context, () => result).then(() => catchUp(signal)))
+      track(callListener(service, own, () => result).then(() => catchUp(signal)))
     } catch (error) {
       service.report(error, context)
     }
@@ -181,7 +217,7 @@ export function listening<T>(
     if (backlog.length >= BACKLOG_MAX) backlog = merge(backlog)
     mergeAt = Math.max(BACKLOG_MAX, 2 * backlog.length)
   }
-  return inBackground(service, context, async (signal) => {
+  return inBackground(service, own, async (signal) => {
     await listen((event) => emit(event, signal), signal)
     await Promise.all(calls)
   })
@@ -229,7 +265,7 @@ export function reportingAfterAbort<Run extends { readonly held: boolean }>(
 ): (signal: AbortSignal, run: Run) => Promise<void> {
   return standingFor(job, async (signal, run) => {
     try {
-      await job(signal, run)
+      await service.session.jobs.calls.job([context], job(signal, run))
     } catch (error) {
       if (run.held && !signal.aborted) throw error
       const isClosed = service.session.endReason !== undefined && codeOf(error) === 'SESSION_CLOSED'

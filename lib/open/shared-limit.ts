@@ -2,6 +2,7 @@
  * `SharedLimit`, the rate limiter behind `shared.limit`: the per-key methods of the recipe
  * `RateLimiter`.
  */
+import type { ErrorContext } from '../app/session/service.js'
 import { namedPath } from '../recipes/common/named-paths.js'
 import type { TimeoutOptions } from '../recipes/common/timeouts.js'
 import { refuseSurplusArguments } from '../app/api/surplus-arguments.js'
@@ -28,12 +29,14 @@ export class SharedLimit {
   /** The znode of the limiter: `/limits/<name>`, with the name encoded by {@link encodeName}. */
   readonly path: string
   readonly #service: OpenService
+  readonly #context: ErrorContext
   readonly #limiter: RateLimiter
 
   /** @internal Called only by `Shared`. */
   constructor(service: OpenService, name: string, options: SharedLimitOptions | undefined) {
     this.path = namedPath('limits', name)
     this.#service = service
+    this.#context = { kind: 'limit', name }
     this.#limiter = new RateLimiter(service.session, this.path, options as RateLimiterOptions)
   }
 
@@ -65,7 +68,7 @@ export class SharedLimit {
    * ```
    */
   consume(key: string, points = 1, options?: TimeoutOptions): Promise<Consumption> {
-    return this.#call(options, (effective) => this.#limiter.consume(key, points, effective))
+    return this.#write(options, (effective) => this.#limiter.consume(key, points, effective))
   }
 
   /**
@@ -73,7 +76,7 @@ export class SharedLimit {
    * are for a request of one point.
    */
   peek(key: string, options?: TimeoutOptions): Promise<Consumption> {
-    return this.#call(options, (effective) => this.#limiter.read(key, effective))
+    return this.#service.call(this.path, options, (effective) => this.#limiter.read(key, effective))
   }
 
   /**
@@ -83,7 +86,7 @@ export class SharedLimit {
    * @param points The number of points, 1 by default.
    */
   refund(key: string, points = 1, options?: TimeoutOptions): Promise<void> {
-    return this.#call(options, (effective) => this.#limiter.refund(key, points, effective))
+    return this.#write(options, (effective) => this.#limiter.refund(key, points, effective))
   }
 
   /**
@@ -91,14 +94,14 @@ export class SharedLimit {
    * refuse the key for a moment longer.
    */
   reset(key: string, options?: TimeoutOptions): Promise<void> {
-    return this.#call(options, (effective) => this.#limiter.reset(key, effective))
+    return this.#write(options, (effective) => this.#limiter.reset(key, effective))
   }
 
-  #call<T>(
+  #write<T>(
     options: TimeoutOptions | undefined,
     run: (options: TimeoutOptions) => Promise<T>,
   ): Promise<T> {
-    return this.#service.call(this.path, options, run)
+    return this.#service.write(this.#context, this.path, options, run)
   }
 }
 

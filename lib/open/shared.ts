@@ -400,7 +400,9 @@ export class Shared<S extends Coordinator = Coordinator> {
   requestRun(name: string, options?: TimeoutOptions): Promise<RunAnswer> {
     return attempt(() => {
       const path = `/schedules/${znodeNameOf(name)}`
-      return this.#service.call(path, options, (limits) => requestRun(this.zk, path, limits))
+      return this.#service.write({ kind: 'schedule', name }, path, options, (limits) =>
+        requestRun(this.zk, path, limits),
+      )
     })
   }
 
@@ -528,7 +530,8 @@ export class Shared<S extends Coordinator = Coordinator> {
    * and then closes the session. The signals of singletons and shards are aborted at once.
    * {@link gracefulShutdown} does this on SIGTERM and SIGINT.
    *
-   * Do not await it inside a job or a listener, because it waits for them.
+   * It does not wait for a listener that awaits it. A job or a lock's function that awaits it
+   * continues when all others have ended, and the session is closed after it has returned.
    *
    * @param options `timeout` is the time in ms that running jobs get, 7,000 by default.
    * @returns `false` if jobs were still running at the timeout. Their signals are then aborted, and
@@ -571,8 +574,7 @@ export class Shared<S extends Coordinator = Coordinator> {
   }
 
   /**
-   * Calls {@link Shared.close} at the end of an `await using` block. It does not wait for running
-   * jobs.
+   * Calls {@link Shared.drain} at the end of an `await using` block, so that running jobs finish.
    *
    * @example
    * ```ts
@@ -583,7 +585,7 @@ export class Shared<S extends Coordinator = Coordinator> {
    * ```
    */
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.close()
+    await this.zk[Symbol.asyncDispose]()
   }
 
   /** Marks the settings as the most recently used, which protects them from garbage collection. */

@@ -215,7 +215,7 @@ export class InMemoryReplica implements ReplicaHandle, ViewOwner {
   }
 
   #close(timeoutMs: number): Promise<void> {
-    this.#closing ??= this.#end(timeoutMs)
+    this.#closing ??= this.view.afterWrites(timeoutMs, (restMs) => this.#end(restMs))
     return this.#closing
   }
 

@@ -64,6 +64,17 @@ export class Deferred<T> {
     this.reject(error)
   }
 
+  /**
+   * Continues the async stack traces of `work` with the code that awaits this promise. It does not
+   * settle the promise.
+   *
+   * @param work Must not reject.
+   */
+  waitsFor(work: Promise<void>): void {
+    // V8 follows a promise to the one whose own `resolve` function it calls.
+    void work.then(() => new Promise<never>(() => undefined)).then(this.#resolve)
+  }
+
   /** Removes the callback from the signal, which then keeps no reference to the promise. */
   #release(): void {
     this.#resolve = undefined

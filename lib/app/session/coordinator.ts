@@ -257,6 +257,9 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
    * Your process manager must wait longer than the drain before it kills the process. Every call
    * returns the same promise.
    *
+   * A job or a lock's function that awaits the drain continues when all others have ended. The
+   * session is closed after it has returned.
+   *
    * @returns `true` if all jobs have finished; otherwise `false`, after a warning that names the
    *   remaining jobs.
    */
@@ -333,9 +336,9 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
     return this.#objectForTarget(this.#target, '', false).patient
   }
 
-  /** Calls {@link Coordinator.close}, so that `await using` closes the session. */
+  /** Calls {@link Coordinator.drain}, so that `await using` lets jobs finish, and then closes. */
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.close()
+    await (this.#target.closing ?? this.drain())
   }
 
   /**

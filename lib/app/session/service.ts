@@ -32,6 +32,7 @@ export interface ErrorContext {
     | 'topic'
     | 'store'
     | 'settings'
+    | 'limit'
     | 'adapter'
     | 'session'
   /**

@@ -15,7 +15,7 @@ import { mirrored } from '../common/reads.js'
 import type { Stat } from '../common/persistent-watch.js'
 import { withParent } from '../common/parents.js'
 import { awaitState } from '../common/wait-for.js'
-import { checkRecipeArgs, quiet, trackWrite } from '../common/call-lifecycle.js'
+import { checkRecipeArgs, quiet, publicWrite } from '../common/call-lifecycle.js'
 import { checkArgumentCount, refuseSurplusArguments } from '../../app/api/surplus-arguments.js'
 
 const log = new Log('group')
@@ -85,7 +85,7 @@ export class Barrier {
    */
   close(options?: BarrierCloseOptions): Promise<void> {
     const closing = mirrored(this.#session, this.path, 'znode', () => this.#close(options))
-    return trackWrite(this.#session, this.path, options?.signal, closing)
+    return publicWrite(this.#session, this.path, options?.signal, closing)
   }
 
   async #close(options?: BarrierCloseOptions): Promise<void> {
@@ -109,7 +109,7 @@ export class Barrier {
    * this. An already open barrier is no error.
    */
   open(options?: RequestOptions): Promise<void> {
-    return trackWrite(this.#session, this.path, options?.signal, this.#open(options))
+    return publicWrite(this.#session, this.path, options?.signal, this.#open(options))
   }
 
   async #open(options?: RequestOptions): Promise<void> {

@@ -13,7 +13,7 @@ import type { Coordinator, Data } from '../../app/session/coordinator.js'
 import { mirrored } from '../common/reads.js'
 import { withParent } from '../common/parents.js'
 import { awaitState } from '../common/wait-for.js'
-import { checkRecipeArgs, quiet, trackWrite } from '../common/call-lifecycle.js'
+import { checkRecipeArgs, quiet, publicWrite } from '../common/call-lifecycle.js'
 import { replaceData } from '../common/requests.js'
 import { checkArgumentCount, refuseSurplusArguments } from '../../app/api/surplus-arguments.js'
 
@@ -97,7 +97,7 @@ export class Rendezvous {
    */
   offer(data: Data, options?: OfferOptions): Promise<Offer> {
     const offering = mirrored(this.#session, this.path, 'znode', () => this.#offer(data, options))
-    return trackWrite(this.#session, this.path, options?.signal, offering)
+    return publicWrite(this.#session, this.path, options?.signal, offering)
   }
 
   async #offer(data: Data, options: OfferOptions | undefined): Promise<Offer> {

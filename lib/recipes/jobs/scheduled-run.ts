@@ -116,7 +116,8 @@ export async function runJob(
   const thrown = await new Promise<{ readonly error: unknown } | void>((resolve) => {
     if (timeoutMs !== Infinity)
       expire().then(resolve, ignoring('time a run', over.signal, SESSION_ENDED))
-    const call = async (): Promise<void> => void (await job(ending.signal, thisRun))
+    const call = async (): Promise<void> =>
+      void (await session.jobs.call(job(ending.signal, thisRun)))
     call().then(resolve, (error: unknown) => resolve({ error }))
   })
   endJob()

@@ -19,7 +19,7 @@ import type { OptionSet } from '../../core/base/option-set.js'
 
 import { attempt, handled } from '../../app/api/deferred.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import { checkRecipeArgs } from '../common/call-lifecycle.js'
+import { checkRecipeArgs, reportIfDropped } from '../common/call-lifecycle.js'
 import type { CallLimits, TimeoutOptions } from '../common/timeouts.js'
 import { EXTENSION, checkTimeoutOptions, withTimeout } from '../common/timeouts.js'
 import { BLOCKED_POINTS, checkPoints, shiftedPoints } from '../store/key-points.js'
@@ -225,7 +225,8 @@ export class RateLimiter {
         [EXTENSION]: extension,
         evicts: this.#evicts,
       }
-      return writes.submit(command, (result) => ({ ...(result as Consumption) }), settings)
+      const writing = writes.submit(command, (result) => ({ ...(result as Consumption) }), settings)
+      return reportIfDropped(this.#session, this.path, signal, writing)
     })
   }
 
@@ -284,10 +285,11 @@ export class RateLimiter {
   #release(command: Command, points: number, options: TimeoutOptions | undefined): Promise<void> {
     return attempt(() => {
       checkCall(command.key, points, options)
-      return this.#keys().writes.submit(command, () => undefined, {
+      const writing = this.#keys().writes.submit(command, () => undefined, {
         ...options,
         isOfCache: this.#evicts,
       })
+      return reportIfDropped(this.#session, this.path, options?.signal, writing)
     })
   }
 

@@ -198,7 +198,7 @@ export class Locks<S extends Coordinator = DefaultSession> {
   request(name: string, ...rest: readonly unknown[]): Promise<unknown> {
     return attempt(() => {
       const answer = new Deferred<unknown>()
-      void this.#serve(toRequest(name, rest), answer)
+      answer.waitsFor(this.#serve(toRequest(name, rest), answer))
       return answer.promise
     })
   }
@@ -325,7 +325,7 @@ async function runWith(
     },
   }
   const [outcome] = await Promise.allSettled([
-    attempt(() => Promise.resolve(run(Object.freeze(lock)))),
+    attempt(() => Promise.resolve(session.jobs.call(run(Object.freeze(lock))))),
   ])
   // Reading `held` detects a loss that no event has reported yet.
   if (!handle.held) {

@@ -19,7 +19,7 @@ import { createIfAbsent } from '../common/parents.js'
 import { fetchTexts, mirrored, notReady, textOf, unlessGone } from '../common/reads.js'
 import type { Znode } from '../common/reads.js'
 import { checkMayWrite, replaceData } from '../common/requests.js'
-import { checkRecipeArgs, quiet, rejectCall } from '../common/call-lifecycle.js'
+import { checkRecipeArgs, quiet, rejectCall, reportIfDropped } from '../common/call-lifecycle.js'
 import type { Stat } from '../common/persistent-watch.js'
 import { Deferred } from '../../app/api/deferred.js'
 import { microtask } from '../../app/api/microtask.js'
@@ -194,7 +194,8 @@ export class Counter {
     try {
       checkRequestOptions(options)
       checkCount(kind === 'add' ? 'the number to add' : 'a count', amount)
-      return callCounter({ kind, amount, signal: options?.signal, znode: this.#znode })
+      const writing = callCounter({ kind, amount, signal: options?.signal, znode: this.#znode })
+      return reportIfDropped(this.#session, this.path, options?.signal, writing)
     } catch (error) {
       return quiet(this.#session, options?.signal, Promise.reject(error))
     }

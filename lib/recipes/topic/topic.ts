@@ -13,7 +13,7 @@ import {
 } from '../../app/api/arguments.js'
 import { attempt } from '../../app/api/deferred.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import { checkRecipeArgs } from '../common/call-lifecycle.js'
+import { checkRecipeArgs, reportIfDropped } from '../common/call-lifecycle.js'
 import type { TimeoutOptions } from '../common/timeouts.js'
 import { checkTimeoutOptions } from '../common/timeouts.js'
 import { toLine } from './topic-messages.js'
@@ -84,7 +84,8 @@ export class Topic<T = unknown> {
   publish(value: T, options?: TimeoutOptions): Promise<void> {
     return attempt(() => {
       checkTimeoutOptions(options)
-      return publish(this.#session, this.#messages, toLine(value), options ?? {})
+      const writing = publish(this.#session, this.#messages, toLine(value), options ?? {})
+      return reportIfDropped(this.#session, this.path, options?.signal, writing)
     })
   }
 

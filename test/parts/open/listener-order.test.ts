@@ -55,3 +55,18 @@ inBoth(test, 'a drain waits for the changes that arrived before it', async (t, s
   await two.store('s').set('k', 4)
   t.deepEqual([await draining, saved], [true, [1, 2, 3]])
 })
+
+inBoth(test, "a worker's listeners run in order, and a drain waits for all", async (t, scene) => {
+  const { world, one } = scene
+  const seen: unknown[] = []
+  const queue = one.queue<number>('waits')
+  for (const ms of [500, 10, 0]) await queue.put(ms)
+  const note = ({ value }: { value: number | undefined }): Promise<unknown> =>
+    world.advance(value!).then(() => seen.push(value))
+  const job = (ms: number): void => {
+    if (ms === 0) throw new Error('no time')
+  }
+  queue.work(job, { attempts: 1 }).on('completed', note).on('failed', note)
+  await world.advance(200)
+  t.deepEqual([await one.drain(), seen], [true, [500, 10, 0]])
+})

@@ -1,6 +1,7 @@
 // The exact times of outages, bursts and restarts.
 import test from 'ava'
 import { Deferred } from '../../../lib/app/api/deferred.js'
+import { Jobs } from '../../../lib/app/session/lifecycle/jobs.js'
 import { inBackground, reportingAfterAbort } from '../../../lib/open/background.js'
 import { Bursts } from '../../../lib/open/bursts.js'
 import { OpenService } from '../../../lib/open/open-service.js'
@@ -13,11 +14,11 @@ const outage = (ms: number): string =>
 
 class Scene {
   readonly core = { progress: 0, pending: 0, progressAt: -Infinity, recoveredAt: -Infinity }
-  readonly jobs = { unawaitedWork: 0 }
+  readonly jobs = new Jobs()
   readonly probes: Deferred<void>[] = []
   readonly errors: string[] = []
   readonly session = fakeSession(
-    { jobs: { all: this.jobs }, patient: { sync: () => this.#sync() } },
+    { jobs: this.jobs, patient: { sync: () => this.#sync() } },
     { core: this.core },
   )
   readonly clock = this.session.clock

@@ -10,6 +10,7 @@ import { PROTOCOL_VERSION } from '../../../lib/core/protocol/member.js'
 import { nameOf, parentOf } from '../../../lib/core/protocol/path.js'
 import type { Stat } from '../../../lib/recipes/common/persistent-watch.js'
 import { VirtualClock } from '../session/virtual-clock.js'
+import { Jobs } from '../../../lib/app/session/lifecycle/jobs.js'
 
 export function statOf(fields: Partial<Stat> = {}): Stat {
   const zxids = { czxid: 1, mzxid: 1, pzxid: 1, ctime: 0, mtime: 0 }
@@ -49,7 +50,7 @@ export class ScriptedSession extends EventEmitter {
   readonly id = 7
   readonly clock = new VirtualClock()
   readonly context = new Context()
-  readonly jobs = { all: {}, begin: () => () => undefined }
+  readonly jobs = new Jobs()
   hasWholeTree = false
   isZooKeeper = false
   resumes = false

@@ -116,6 +116,7 @@ async function writeRunningJobs(): Promise<void> {
   const records = zk.existsSync('/jobs/begun')?.numChildren ?? 0
   if (records > 0) throw new Error('the jobs have delivery records instead of wills')
   await backup(zk, pathOf(output, 'running-jobs.backup'))
+  await zk.close()
 }
 
 /** Makes a backup during a final attempt that has the turn, and has let another job start. */
@@ -134,6 +135,7 @@ async function writeFinalAttempt(): Promise<void> {
   if (zk.existsSync('/zookeeper/final-attempts')?.numChildren !== 1)
     throw new Error('the final attempt has no turn')
   await backup(zk, pathOf(output, 'final-attempt.backup'))
+  await zk.close()
 }
 
 /**

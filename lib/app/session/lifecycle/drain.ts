@@ -68,7 +68,21 @@ export function drain(
   if (log.isEnabled) log.debug('%s drains for up to %d ms', sessionName(session.id), timeoutMs)
   const drained = closeAfterJobs(session, timeoutMs, jobs, hasUnsettled)
   jobs.drain(drained)
-  return drained
+  return jobs.calls.outcomeOf(jobs, drained, () => drainForJob(session, jobs))
+}
+
+/**
+ * The end of a drain for a job that awaits it, once the other jobs have returned. The caller may
+ * exit then, so their outcomes and the called writes are stored first.
+ */
+async function drainForJob(session: Drainable, jobs: Jobs): Promise<boolean> {
+  await jobs.writesEnded()
+  // A worker sends the outcomes of a turn together.
+  await new Promise<void>((resolve) => session.clock.afterTurn(resolve))
+  await session.patient
+    .sync()
+    .catch(ignoring('await the last requests of a drain', SESSION_ENDED, 'OUTCOME_UNKNOWN'))
+  return true
 }
 
 async function closeAfterJobs(

@@ -3,7 +3,12 @@
  * Recipes register it here.
  */
 import { TransientSet } from '../../../core/base/transient.js'
+import type { Clock } from './port.js'
+import { ProgramCalls } from './program-calls.js'
 import { supervision } from './supervision.js'
+
+/** The part of the time of `close` that earlier writes get. The rest is for the session's end. */
+const WRITES_SHARE = 0.5
 
 export interface Job {
   /**
@@ -41,6 +46,7 @@ export class Jobs {
    * Keeps the session object for a shutdown (open-sessions.ts), even if the program has dropped it.
    */
   owner: object | undefined
+  readonly calls: ProgramCalls
   readonly #parent: Jobs | undefined
   readonly #running = new TransientSet<Job>()
   readonly #onIdle: (() => void)[] = []
@@ -49,10 +55,13 @@ export class Jobs {
   #drained: Promise<unknown> | undefined
   #shutdown: Shutdown | undefined
   #isAnnounced = false
+  /** True if only `close` has stopped the jobs. */
+  #isStoppedByClose = false
 
   /** @param parent The jobs of all sessions of the thread. They include these jobs. */
   constructor(parent?: Jobs) {
     this.#parent = parent
+    this.calls = parent?.calls ?? new ProgramCalls()
   }
 
   /** The jobs of all sessions of the thread. */
@@ -110,7 +119,8 @@ export class Jobs {
   /** The names of the jobs that an exit would cut off. Those of standby jobs come last. */
   get busyNames(): string[] {
     const busy = [...this.#running].flatMap(({ name, isStandby }) => (isStandby ? [] : name))
-    return [...new Set([...busy, ...(this.drained === undefined ? [] : this.names)])]
+    const isDraining = this.drained !== undefined && !this.#isStoppedByClose
+    return [...new Set([...busy, ...(isDraining ? this.names : [])])]
   }
 
   /** @returns The function to call when the job has ended. Idempotent. */
@@ -199,6 +209,38 @@ export class Jobs {
   /** Resolves when the writes that are running now have ended; `undefined` if there are none. */
   writesEnded(): Promise<void> | undefined {
     return this.#ended(({ isWrite }) => isWrite === true)
+  }
+
+  /**
+   * Calls `close` with the rest of the time when the running writes have ended, or at once if there
+   * are none. No new work starts meanwhile, because it would be cut off.
+   */
+  closeAfterWrites(
+    clock: Clock,
+    timeoutMs: number,
+    close: (restMs: number) => Promise<void>,
+  ): Promise<void> {
+    const writes = timeoutMs > 0 ? this.writesEnded() : undefined
+    if (writes === undefined) return close(timeoutMs)
+    const startedAt = clock.mono()
+    const writesMs = Math.ceil(timeoutMs * WRITES_SHARE)
+    const closed = new Promise<void>((resolve) => {
+      const timer = clock.setTimer(writesMs, resolve)
+      void writes.then(() => {
+        clock.clearTimer(timer)
+        resolve()
+      })
+    }).then(() => close(timeoutMs - Math.min(Math.floor(clock.mono() - startedAt), writesMs)))
+    if (this.drained === undefined) {
+      this.#isStoppedByClose = true
+      this.drain(closed)
+    }
+    return closed
+  }
+
+  /** Passes on the result of a job or of a lock's function, which may await the drain. */
+  call<T>(result: T): T | Promise<Awaited<T>> {
+    return this.calls.job([this, this.all], result)
   }
 
   #ended(isAwaited: (job: Job) => boolean): Promise<void> | undefined {

@@ -25,8 +25,6 @@ import type { SessionHost } from './session-host.js'
 
 /** The time that `close` waits for the ensemble by default. */
 export const CLOSE_TIMEOUT_MS = 2000
-/** The part of that time that earlier writes get. The rest is for the end of the session. */
-const WRITES_SHARE = 0.5
 /** The longest delay of a timer. */
 export const TIMEOUT_MS_MAX: number = 2 ** 31 - 1
 
@@ -162,21 +160,9 @@ export class SessionChain {
    */
   close(target: SessionTarget, timeoutMs: number): Promise<void> {
     const { state } = this.#newest.core
-    const canWrite = timeoutMs > 0 && (state === 'connected' || state === 'suspended')
-    const writes = canWrite ? this.jobs.writesEnded() : undefined
-    if (writes === undefined) return this.#closeNow(target, timeoutMs)
-    const { clock } = this.#host
-    const startedAt = clock.mono()
-    const writesMs = Math.ceil(timeoutMs * WRITES_SHARE)
-    return new Promise<void>((resolve) => {
-      const timer = clock.setTimer(writesMs, resolve)
-      void writes.then(() => {
-        clock.clearTimer(timer)
-        resolve()
-      })
-    }).then(() =>
-      this.#closeNow(target, timeoutMs - Math.min(Math.floor(clock.mono() - startedAt), writesMs)),
-    )
+    const closeNow = (restMs: number): Promise<void> => this.#closeNow(target, restMs)
+    if (state !== 'connected' && state !== 'suspended') return closeNow(timeoutMs)
+    return this.jobs.closeAfterWrites(this.#host.clock, timeoutMs, closeNow)
   }
 
   async #closeNow(target: SessionTarget, timeoutMs: number): Promise<void> {

@@ -577,7 +577,7 @@ export class ConsumeLoop {
     if (log.isEnabled) logJob(item.place.claim, 'starts attempt %d', item.attempt)
     item.keepLock()
     try {
-      const result = await callJob(this.#plan, item)
+      const result = await this.#session.jobs.call(callJob(this.#plan, item))
       item.stopKeepingLock()
       const write = this.#plan.results?.prepare(item, result) ?? withoutRecord
       const complete: Complete = listener

@@ -28,6 +28,7 @@ import {
 } from '../znodes/queue-format.js'
 import type { ItemName } from '../znodes/queue-format.js'
 import { logJob } from '../queue-log.js'
+import { publicWrite } from '../../common/call-lifecycle.js'
 
 /**
  * An entry of the dead-letter queue: an item that has failed too often, has crashed too many
@@ -98,7 +99,8 @@ export class DeadLetter {
    * @throws ZooKeeperError `NO_NODE` if the dead letter was put back or deleted before.
    */
   retry(): Promise<void> {
-    return retryDeadLetter(this.#session, this.#queue, this.path, false)
+    const retrying = retryDeadLetter(this.#session, this.#queue, this.path, false)
+    return publicWrite(this.#session, this.path, undefined, retrying)
   }
 
   /**
@@ -106,8 +108,11 @@ export class DeadLetter {
    *
    * @throws ZooKeeperError `NO_NODE` if the dead letter was put back or deleted before.
    */
-  async delete(): Promise<void> {
-    await this.#session.patient.multi(deadLetterDeletion(this.path, this.#hasChild))
+  delete(): Promise<void> {
+    const deleting = this.#session.patient
+      .multi(deadLetterDeletion(this.path, this.#hasChild))
+      .then(() => undefined)
+    return publicWrite(this.#session, this.path, undefined, deleting)
   }
 }
 
