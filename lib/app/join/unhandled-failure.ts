@@ -6,15 +6,15 @@ import { explain } from '../../core/base/explanation.js'
 import { warn } from '../api/warning.js'
 import type { Session } from '../session/session.js'
 
-/** The sessions that have failed since this thread's last `join`, which replaces earlier ones. */
-let failed: Session[] = []
+/** The first failure since this thread's last `join`, which replaces earlier sessions. */
+let failure: Error | undefined
 
 export function watchForFailure(session: Session): void {
-  failed = []
+  failure = undefined
   const onState = (): void => {
     if (session.state !== 'failed') return
     session.off('state', onState)
-    failed.push(session)
+    failure ??= session.endReason
     // `process.exit` emits only `exit`, which is too late for the warning.
     for (const event of ['beforeExit', 'exit'] as const)
       process.off(event, onEnd).once(event, onEnd)
@@ -23,8 +23,7 @@ export function watchForFailure(session: Session): void {
 }
 
 function onEnd(): void {
-  const [first] = failed
-  if (first === undefined || process.exitCode !== undefined) return
+  if (failure === undefined || process.exitCode !== undefined) return
   process.exitCode = 1
-  warn(`this process ends with code 1: ${explain(first.endReason)}`)
+  warn(`this process ends with code 1: ${explain(failure)}`)
 }

@@ -52,7 +52,7 @@ inBoth(test, 'onError gets the failure of a write only if nobody awaits it', asy
   void one.limit('api', { limit: 1, interval: 1000 }).reset('ann')
   void one.requestRun('report')
   await world.advance(100)
-  t.deepEqual(errors.map((error) => error.split(':')[0]).sort(), [
+  t.deepEqual(errors.map((error) => error.split(':')[0]!).sort(), [
     'limit api',
     'queue mails',
     'schedule report',

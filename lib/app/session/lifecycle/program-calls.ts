@@ -47,9 +47,9 @@ export class ProgramCalls {
   }
 
   /**
-   * Passes on the outcome of the shutdown of `owner`. A job cannot end, nor its outcome be stored, while it
-   * awaits that. So such a job gets the result of `early` as soon as only such jobs are left, and
-   * the shutdown goes on without its caller.
+   * Passes on the outcome of the shutdown of `owner`. A job cannot end, nor its outcome be stored,
+   * while it awaits that. So such a job gets the result of `early` as soon as only such jobs are
+   * left, and the shutdown goes on without its caller.
    */
   outcomeOf<T>(owner: object, shutdown: Promise<T>, early: () => Promise<T>): Promise<T> {
     return new ShutdownPromise(shutdown, () => this.#outcomeForCaller(owner, shutdown, early))
