@@ -69,7 +69,7 @@ inBoth(
       world,
       one: { zk },
     } = scene
-    const config = new Config(zk, '/config', { validate: (value) => value })
+    const config = new Config(zk, '/config', { validate: () => true })
     await zk.close()
     const warnings = warningsLike(t, /nobody awaits/)
     const writes: Record<string, () => Promise<unknown>> = {
