@@ -34,7 +34,7 @@ const port = await listen(async (call) => {
 })
 // A killed predecessor on another machine or in a container would keep the name until its session's
 // timeout.
-await group.join({ port }, { name, waitForName: true })
+await group.join({ port }, { name })
 
 // The demo asks for a pause at the worst moment, as a frozen container or a long garbage collection
 // could cause it.

@@ -44,14 +44,8 @@ export type { ConfigSetEvents, ConfigSetOptions } from './state/config-set.js'
 export type { ConfigValues } from './state/config-copy.js'
 export { Counter } from './state/counter.js'
 export { DoubleBarrier } from './groups/double-barrier.js'
-export type { DoubleBarrierOptions } from './groups/double-barrier.js'
 export { GroupMembership } from './groups/group-membership.js'
-export type {
-  GroupEvents,
-  GroupOptions,
-  JoinGroupOptions,
-  Member,
-} from './groups/group-membership.js'
+export type { GroupEvents, JoinGroupOptions, Member } from './groups/group-membership.js'
 export type { Membership } from './groups/membership.js'
 export { PersistentEphemeral } from './groups/persistent-ephemeral.js'
 export type {
@@ -60,12 +54,7 @@ export type {
 } from './groups/persistent-ephemeral.js'
 export { Queue } from './queue/queue.js'
 export type { QueueWithResults } from './queue/queue.js'
-export type {
-  ConsumeOptions,
-  PutOnceOptions,
-  PutOptions,
-  QueueOptions,
-} from './queue/queue-options.js'
+export type { ConsumeOptions, PutOnceOptions, PutOptions } from './queue/queue-options.js'
 export type { BulkOptions } from './queue/management/bulk-changes.js'
 export type { KeepCompleted, KeepDead } from './queue/outcomes/retention.js'
 export type { CompletedItem } from './queue/outcomes/completed-jobs.js'

@@ -59,7 +59,7 @@ export const QUEUE: ResourceType = {
 }
 
 function queueOf({ session, path }: Resource): QueueWithResults<unknown, Coordinator> {
-  return new Queue(session, path, { temporary: true }).withResults()
+  return new Queue(session, path).withResults()
 }
 
 async function summary(resource: Resource): Promise<QueueCounts & OutputRecord> {

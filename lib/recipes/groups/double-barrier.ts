@@ -13,7 +13,7 @@
 import { throwIfAborted } from '../../app/api/abort.js'
 import { codeOf } from '../../core/base/kind.js'
 import { joinPath } from '../../core/protocol/path.js'
-import { badArguments, checkBoolean, checkOptions, describe } from '../../app/api/arguments.js'
+import { badArguments, checkOptions, describe } from '../../app/api/arguments.js'
 import { withoutContext } from '../../app/api/caller-context.js'
 import { INTERRUPTED, handledElsewhere, ignore, ignoring } from '../../app/api/ignored-errors.js'
 import { Log } from '../../app/api/log.js'
@@ -41,23 +41,11 @@ const log = new Log('group')
 const SIZE_MAX = 500
 
 /**
- * Counts how often the sessions of an origin have entered a temporary barrier. The count makes the
+ * Counts how often the sessions of an origin have entered a barrier. The count makes the
  * names of members unique.
  */
 class BarrierEntries {
   count = 0
-}
-
-/** Matches the name of a member that uses the option `temporary`. */
-const TEMPORARY = /^\d+-\d+-/
-
-/** The options of the {@link DoubleBarrier} constructor. */
-export interface DoubleBarrierOptions {
-  /**
-   * The last member that leaves deletes the barrier's znodes, if all members of its round have this
-   * option. Default: true if the session resumes.
-   */
-  readonly temporary?: boolean | undefined
 }
 
 type Step =
@@ -108,7 +96,6 @@ export class DoubleBarrier {
   readonly size: number
   readonly #session: Coordinator
   readonly #ready: string
-  readonly #isTemporary: boolean
   #contender: OwnContender | undefined
   /** Settles when the request that creates the znode of the latest `enter` was answered. */
   #lastCreate: Promise<unknown> = withoutContext(() => Promise.resolve())
@@ -121,14 +108,13 @@ export class DoubleBarrier {
    *
    * @param size The number of members that a round needs, from 1 to 500. It must be the same for
    *   all members.
-   * @throws TypeError (`BAD_ARGUMENTS`) if the path or an option is invalid, or `size` is not an
+   * @throws TypeError (`BAD_ARGUMENTS`) if the path is invalid, or `size` is not an
    *   integer from 1 to 500.
    */
-  constructor(session: Coordinator, path: string, size: number, options?: DoubleBarrierOptions) {
+  constructor(session: Coordinator, path: string, size: number) {
     checkRecipeArgs(session, path)
-    checkOptions(options, { temporary: true })
-    checkBoolean('temporary', options?.temporary)
-    this.#isTemporary = options?.temporary ?? session.resumes
+    if (arguments[3] !== undefined)
+      throw badArguments('too many arguments: a double barrier has no options')
     if (!Number.isInteger(size) || size < 1 || size > SIZE_MAX) {
       throw badArguments(
         `the size of a double barrier must be an integer from 1 to ${SIZE_MAX}, not ${describe(size)}`,
@@ -216,9 +202,7 @@ export class DoubleBarrier {
     await abortable(this.#lastCreate, signal)
     // Sequence numbers start again when the path is deleted. Members wait for each other by name,
     // so no name may recur.
-    const label = this.#isTemporary
-      ? `${(session.origin.context.of(BarrierEntries).count += 1)}-${LABEL.member}`
-      : LABEL.member
+    const label = `${(session.origin.context.of(BarrierEntries).count += 1)}-${LABEL.member}`
     const creating = enter({ session, path: this.path, label, atLastNumber: 'accept' }, undefined)
     const created = abortable(creating, signal, ({ path }) => {
       deleteOwn(session, path).catch(ignoring('leave a double barrier'))
@@ -338,7 +322,7 @@ export class DoubleBarrier {
     if (contender === undefined) return
     const deleting = mirrored(this.#session, this.path, EXTENT, async () => {
       await deleteOwn(this.#session, contender.path)
-      if (this.#isTemporary) await this.#removeIfUnused()
+      await this.#removeIfUnused()
     })
     mirror?.release()
     await deleting
@@ -347,7 +331,6 @@ export class DoubleBarrier {
   async #removeIfUnused(): Promise<void> {
     try {
       if (this.#session.local.existsSync(this.path)?.numChildren !== 1) return
-      if (!roundOf(this.#session, this.path).members.every((name) => TEMPORARY.test(name))) return
       await this.#session.patient.multi([op.delete(this.#ready), op.delete(this.path, 0)])
     } catch (error) {
       // A member has come for the next round, the application has written to the path, or the

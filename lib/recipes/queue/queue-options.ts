@@ -39,20 +39,6 @@ const DAY_MS = 86_400_000
 const TIMEOUT_MS_MAX = 24 * DAY_MS
 const CARRIER_LENGTH_MAX = 1024
 
-/** The options of the {@link Queue} constructor. */
-export interface QueueOptions {
-  /**
-   * If true, the items that this object puts leave no znode behind: the queue's znodes are deleted
-   * when it has no items and no dead letters. Use it for a queue per user or order, in all
-   * producers; consumers need no option. The items are as durable as others, but come after the
-   * non-temporary items of their priority. A `put` costs one more round trip, unless the session
-   * has made another within the last second.
-   *
-   * @default false
-   */
-  readonly temporary?: boolean | undefined
-}
-
 /** The options of `put`. */
 export interface PutOptions extends TimeoutOptions {
   /**

@@ -37,7 +37,7 @@ async function scene(t: ExecutionContext): Promise<Scene> {
   const zk = await ensemble.join(1)
   const handler = admin(zk, { write: true })
   t.teardown(() => handler.close())
-  const queue = new Queue(zk, path, { temporary: true })
+  const queue = new Queue(zk, path)
   const call: Scene['call'] = async (method, route, given, body = '') => {
     const url = `/api/${route}?${new URLSearchParams(given).toString()}`
     return JSON.parse((await ask(handler, url, { method, headers, body })).body) as object

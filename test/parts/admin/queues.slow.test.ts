@@ -17,6 +17,7 @@ import type { Ensemble } from '../../../lib/testing/index.js'
 import { world } from '../testing/support.js'
 import { ask } from './support.js'
 import type { Asked } from './support.js'
+import { queueOfKind } from '../recipes/queue/item-kinds.js'
 
 const PROMTOOL = '/usr/bin/promtool'
 const NONE = { waiting: 0, running: 0, delayed: 0, dead: 0 }
@@ -66,7 +67,7 @@ for (const [path, temporary] of [
 ] as const) {
   test(`the console, the metrics and counts() agree on each state (${path})`, async (t) => {
     const { ensemble, zk, recipes, scrape } = await scene(t)
-    const queue = new Queue(zk, path, { temporary })
+    const queue = queueOfKind(zk, path, { temporary })
     await queue.put('dead', { id: 'dead', key: 'k' })
     await (await queue.takeLocked()).bury(new Error('no'))
     const oldest = zk.existsSync((await queue.put('fails', { id: 'fails' })) ?? '')

@@ -158,7 +158,7 @@ test('the report of a queue has the locked items, and the free ones in the order
   const { one, two, withWaiters } = await scene(t)
   const queue = new Queue(one, '/jobs')
   const delayed = await queue.put('delayed', { priority: 0, delay: 3_600_000 })
-  const late = await new Queue(one, '/jobs', { temporary: true }).put('late', { priority: 500 })
+  const late = await new Queue(one, '/jobs').put('late', { priority: 500 })
   const next = await queue.put('next')
   await queue.put('first', { priority: 1 })
   await two.sync()
@@ -185,7 +185,7 @@ test('the report of a double barrier has the members inside, and those that wait
 
 test('a temporary double barrier is recognized too', async (t) => {
   const { one, withWaiters } = await scene(t)
-  wait(new DoubleBarrier(one, '/start', 2, { temporary: true }).enter())
+  wait(new DoubleBarrier(one, '/start', 2).enter())
   t.is((await withWaiters(1)).kind, 'doubleBarrier')
 })
 
@@ -235,7 +235,7 @@ test('a schedule has its last and its next run, also when no process runs it any
 
 test('groups and rate limiters are listed only on request', async (t) => {
   const { one, two, recipes } = await scene(t)
-  await new GroupMembership(two, '/web', { temporary: true }).join({ port: 80 })
+  await new GroupMembership(two, '/web').join({ port: 80 })
   await new RateLimiter(one, '/limits/100%2F', { limit: 5, interval: 60_000 }).acquire()
   t.is((await recipes()).total, 0)
   t.like((await recipes('?all=1')).recipes, [

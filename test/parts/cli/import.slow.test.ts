@@ -13,6 +13,7 @@ import {
 } from '../../system/interop/apache-zookeeper.js'
 import { temporaryDirectory } from '../../support.js'
 import { jsonOf, vivarium } from './support.js'
+import { PersistentQueue } from '../recipes/queue/item-kinds.js'
 
 const SUPER = ['--auth', 'digest:super:secret']
 const ANN = ['--auth', 'digest:ann:secret']
@@ -108,10 +109,10 @@ const DAY_MS = 86_400_000
 async function movesQueue(t: ExecutionContext, address: string): Promise<void> {
   const { zk, dir } = await start(t)
   const numbers = Array.from({ length: 12 }, (_, at) => at)
-  const source = new Queue(zk, '/q', { temporary: true })
+  const source = new Queue(zk, '/q')
   await Promise.all(numbers.map((n) => source.put(`${n}`, { id: `${99 - n}`, key: `${n % 2}` })))
   await source.put('overdue', { delay: DAY_MS })
-  const path = await new Queue(zk, '/q').put('later', { delay: 30 * DAY_MS })
+  const path = await new PersistentQueue(zk, '/q').put('later', { delay: 30 * DAY_MS })
   await zk.setData(path, 'later')
   const dueAt = zk.existsSync(path)!.ctime + 20 * DAY_MS
   // The file is as if it were ten days old.
@@ -129,7 +130,7 @@ async function movesQueue(t: ExecutionContext, address: string): Promise<void> {
   const { ctime, version } = (await target.zk.exists(moved!))!
   t.true(Math.abs(ctime + Number(restMs) - dueAt) < 60_000)
   t.is(version, 1)
-  const queue = new Queue(target.zk, '/q')
+  const queue = new PersistentQueue(target.zk, '/q')
   for (const expected of [...numbers, 'overdue']) t.is(String(await queue.take()), `${expected}`)
 }
 
@@ -149,12 +150,12 @@ test.serial('a timed pause ends at the same time, and shortens no other', async 
     const { data, stat } = zk.getDataSync(`${queue}/locks/paused-for`)
     return stat.mtime + Number(String(data))
   }
-  for (const days of [1, 30]) await new Queue(zk, '/q').pause({ duration: days * DAY_MS })
+  for (const days of [1, 30]) await new PersistentQueue(zk, '/q').pause({ duration: days * DAY_MS })
   const lines = jsonOf(await must(t, ['export', ...dir, '/q'])) as { due?: number }[]
   const fileAfter = (days: number): string =>
     fileOf(...lines.map((line) => ({ ...line, due: line.due && line.due - days * DAY_MS })))
-  await new Queue(zk, '/shorter').pause({ duration: DAY_MS })
-  await new Queue(zk, '/longer').pause({ duration: 25 * DAY_MS })
+  await new PersistentQueue(zk, '/shorter').pause({ duration: DAY_MS })
+  await new PersistentQueue(zk, '/longer').pause({ duration: 25 * DAY_MS })
   const longerEnd = endOf('/longer')
   for (const [queue, target] of [
     ['/new', dir],
@@ -168,7 +169,7 @@ test.serial('a timed pause ends at the same time, and shortens no other', async 
     t.true(Math.abs(endOf(queue) - expected) < 60_000, queue)
   }
   await must(t, ['import', '--exact', ...connect, '/over'], fileAfter(31))
-  t.false(await new Queue(zk, '/over').isPaused())
+  t.false(await new PersistentQueue(zk, '/over').isPaused())
 })
 
 test.serial('notes name the times that recipes lose, and the file is imported', async (t) => {
@@ -226,13 +227,13 @@ test.serial(
   'a queue goes on in its order after a move, also by a file of the first format',
   async (t) => {
     const { zk, dir, connect } = await start(t)
-    const queue = new Queue(zk, '/queue')
+    const queue = new PersistentQueue(zk, '/queue')
     for (const text of 'abcde') await queue.put(text)
     for (let left = 3; left > 0; left--) await queue.take()
     const file = await must(t, ['export', '--plain', ...dir, '/queue'])
     t.notRegex(file, /sequence|version|scaffold/)
     await must(t, ['import', ...connect, '/moved'], file)
-    const moved = new Queue(zk, '/moved')
+    const moved = new PersistentQueue(zk, '/moved')
     for (const text of 'fgh') await moved.put(text)
     let taken = ''
     for (let left = 5; left > 0; left--) taken += String(await moved.take())

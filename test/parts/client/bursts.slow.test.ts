@@ -23,10 +23,7 @@ const BURSTS: Record<string, readonly [trips: number, call: Call]> = {
     32,
     (client, path) => new Semaphore(client, `${path}/a`, 2).with(() => undefined),
   ],
-  'puts into new temporary queues': [
-    32,
-    (client, path) => new Queue(client, path, { temporary: true }).put('item'),
-  ],
+  'puts into new temporary queues': [32, (client, path) => new Queue(client, path).put('item')],
   'counters with new parents': [32, (client, path) => new Counter(client, `${path}/a`).add(1)],
 }
 

@@ -123,8 +123,8 @@ const barrier: Use = async (t, { one, two, until }) => {
 }
 
 const doubleBarrier: Use = async (t, { one, two, cut }) => {
-  const first = new DoubleBarrier(one, '/rounds/a', 2, { temporary: true })
-  const second = new DoubleBarrier(two, '/rounds/a', 2, { temporary: true })
+  const first = new DoubleBarrier(one, '/rounds/a', 2)
+  const second = new DoubleBarrier(two, '/rounds/a', 2)
   for (let round = 0; round < 2; round++) {
     await Promise.all([first.enter(), second.enter()])
     const leaving = first.leave()

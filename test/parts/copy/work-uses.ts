@@ -7,6 +7,7 @@ import type { Client } from '../../../lib/client/index.js'
 import { Counter, Queue, RateLimiter, schedule } from '../../../lib/recipes/index.js'
 import type { QueueItem } from '../../../lib/recipes/index.js'
 import type { Pair } from './recipe-uses.js'
+import { queueOfKind } from '../recipes/queue/item-kinds.js'
 
 type Use = (t: ExecutionContext, pair: Pair) => Promise<void>
 
@@ -45,7 +46,7 @@ const counter: Use = async (t, { one, two, until, cut }) => {
 const queueOrder: Use = async (t, { one, two, cut }) => {
   for (const temporary of [false, true]) {
     const path = `/deep/${temporary}/jobs`
-    const [first, second] = [one, two].map((client) => new Queue(client, path, { temporary }))
+    const [first, second] = [one, two].map((client) => queueOfKind(client, path, { temporary }))
     const putting = Promise.all(numbers(5).map((number) => first!.put(String(number))))
     cut()
     await putting

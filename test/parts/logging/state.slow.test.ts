@@ -45,7 +45,7 @@ for (const kind of ['replica', 'client'] as const) {
     await world.advance(500)
     void new Barrier(zk, '/gate').wait()
     await world.advance(500)
-    void new GroupMembership(zk, '/group').join('hunter2', { name: 'a', waitForName: true })
+    void new GroupMembership(zk, '/group').join('hunter2', { name: 'a' })
     await world.advance(500)
     t.deepEqual(lines, [
       'vivarium:group /group/a has joined the group',

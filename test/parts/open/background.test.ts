@@ -5,6 +5,7 @@ import { open } from '../../../lib/index.js'
 import { Queue } from '../../../lib/recipes/index.js'
 import { scene } from '../recipes/support.js'
 import { inBoth, services } from './support.js'
+import { PersistentQueue } from '../recipes/queue/item-kinds.js'
 
 const fail = (): never => {
   throw new Error('broken')
@@ -15,7 +16,7 @@ inBoth(test, 'work tries an item five times, reports each error, and goes on', a
   const done: unknown[] = []
   one.queue<{ n: number }>('a/b').work((value) => (value.n === 1 ? fail() : done.push(value)))
   for (const n of [1, 2]) t.true(await two.queue('a/b').put({ n }))
-  await new Queue(two.zk, one.queue('a/b').path, { temporary: true }).put('no JSON')
+  await new Queue(two.zk, one.queue('a/b').path).put('no JSON')
   await world.advance(20_000)
   t.deepEqual(done, [{ n: 2 }])
   t.is(errors.filter((error) => error === 'queue a/b: broken').length, 5)
@@ -42,7 +43,7 @@ inBoth(
     const started: string[] = []
     for (const coordinateFinalAttempts of [undefined, true]) {
       const queue = one.queue(`overlap-${coordinateFinalAttempts}`)
-      const path = await new Queue(two.zk, queue.path).put('"suspect"')
+      const path = await new PersistentQueue(two.zk, queue.path).put('"suspect"')
       await two.zk.createPath(`${path!.replace('items', 'begun')}@1`, '')
       await queue.put('fresh')
       const job = (name: unknown): Promise<void> => (

@@ -91,7 +91,7 @@ inBoth(test, 'a worker reports each end of an attempt once', async (t, { world, 
     await two.queue('q').add(value, { id: value })
     await world.advance(10_000)
   }
-  await new Queue(two.zk, queue.path, { temporary: true }).put('no JSON', { attempts: 1 })
+  await new Queue(two.zk, queue.path).put('no JSON', { attempts: 1 })
   await world.advance(1000)
   t.like(events.pop(), [undefined, 1])
   t.deepEqual(events, [

@@ -5,12 +5,12 @@ import {
   GroupMembership,
   LeaderElection,
   Lock,
-  Queue,
   Semaphore,
   SimpleLock,
 } from '../../../lib/recipes/index.js'
 import { contendersOf } from '../../../lib/recipes/common/contenders.js'
 import { codeOf, namesIn, scene } from './support.js'
+import { PersistentQueue } from './queue/item-kinds.js'
 
 test('a holder whose simple lock was deleted by hand never affects the next holder', async (t) => {
   const { world, sessions } = await scene(t)
@@ -32,9 +32,9 @@ test('a holder whose simple lock was deleted by hand never affects the next hold
 test('a consumer whose lock another client has deleted does not affect the next consumer', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two, three] = sessions
-  await new Queue(three, '/queue').put('work')
-  const robbed = await new Queue(one, '/queue').takeLocked()
-  const next = new Queue(two, '/queue').takeLocked()
+  await new PersistentQueue(three, '/queue').put('work')
+  const robbed = await new PersistentQueue(one, '/queue').takeLocked()
+  const next = new PersistentQueue(two, '/queue').takeLocked()
   await world.advance(100)
   const [name] = namesIn(three, '/queue/locks')
   await three.delete(`/queue/locks/${name}`)
@@ -99,7 +99,7 @@ test('a semaphore stores its number of permits also in an existing znode', async
 test('if another client deletes an item, its consumer continues with the next one', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two] = sessions
-  const queue = new Queue(one, '/queue')
+  const queue = new PersistentQueue(one, '/queue')
   await queue.put('stuck')
   await queue.put('next')
   const done: string[] = []

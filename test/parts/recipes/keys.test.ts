@@ -92,10 +92,10 @@ test('what recipes have created for a key is deleted after its last use', async 
   await new ReadWriteLock(zk, '/keys/3/lock').read.with(nothing)
   await new Semaphore(zk.namespace('/keys'), '/4/lock', 2).with(nothing)
   await (await new LeaderElection(zk, '/keys/5/leader').campaign()).resign()
-  await (await new GroupMembership(zk, '/keys/6/group', { temporary: true }).join(0)).leave()
+  await (await new GroupMembership(zk, '/keys/6/group').join(0)).leave()
   await new Barrier(zk, '/keys/7/barrier').close()
   await new Barrier(zk, '/keys/7/barrier').open()
-  const double = new DoubleBarrier(zk, '/keys/8/double', 1, { temporary: true })
+  const double = new DoubleBarrier(zk, '/keys/8/double', 1)
   await double.enter()
   await double.leave()
   const ephemeral = new PersistentEphemeral(zk.replica, '/keys/9/here', '')
@@ -126,15 +126,4 @@ test('a parent stays once the program has written to it, has created it too, or 
   }
   await world.advance(IDLE_MS)
   t.deepEqual(namesIn(zk, '/keys'), ['data', 'createPath', 'create', 'child', 'multi'])
-})
-
-test('without `resume` or `temporary`, the znodes of a group and of a double barrier stay', async (t) => {
-  const { world, sessions } = await scene(t)
-  const [zk] = sessions
-  await (await new GroupMembership(zk, '/keys/group').join(0)).leave()
-  const double = new DoubleBarrier(zk, '/keys/double', 1)
-  await double.enter()
-  await double.leave()
-  await world.advance(IDLE_MS)
-  t.deepEqual(namesIn(zk, '/keys'), ['group', 'double'])
 })

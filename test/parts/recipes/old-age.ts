@@ -9,9 +9,10 @@ import type { Coordinator } from '../../../lib/app/session/coordinator.js'
 import { OPEN_ACL } from '../../../lib/core/protocol/acl.js'
 import { parentOf } from '../../../lib/core/protocol/path.js'
 import { Restoration } from '../../../lib/core/replica/restoration.js'
-import { Counter, DoubleBarrier, GroupMembership, Lock, Queue } from '../../../lib/recipes/index.js'
+import { Counter, DoubleBarrier, GroupMembership, Lock } from '../../../lib/recipes/index.js'
 import { RateLimiter, Semaphore, Store, Topic } from '../../../lib/recipes/index.js'
 import { emptyTree } from '../convert/files.js'
+import { PersistentQueue } from './queue/item-kinds.js'
 
 export type Ages = Record<string, Partial<ZooKeeperZnode>>
 
@@ -176,7 +177,7 @@ export const USES: Record<string, Use> = {
   },
 
   async 'a queue gives each item once'(t, sessions, root) {
-    const queues = sessions.map((session) => new Queue(session, `${root}/queue`))
+    const queues = sessions.map((session) => new PersistentQueue(session, `${root}/queue`))
     let count = 0
     await concurrently(queues, (queue) =>
       Promise.all([queue.put(`${++count}`), queue.put(`${++count}`)]),

@@ -21,7 +21,7 @@ import { ClientMachine } from '../../simulation/clients/client-machine.js'
 import { TIMEOUT_MS, simulated } from '../client/simulated.js'
 import { codeOf, reasonOf, watchesOf } from './support.js'
 
-const NAME = { name: 'a:80', waitForName: true }
+const NAME = { name: 'a:80' }
 const SESSION = { sessionTimeout: TIMEOUT_MS, resume: true }
 
 interface Scene {
@@ -109,14 +109,6 @@ for (const [recipe, own] of Object.entries(OWNERS)) {
   })
 }
 
-inBoth('without waitForName, join rejects at once and names the option', async (t, scene) => {
-  await groupOf(await scene.start()).join({}, { name: 'a:80' })
-  await t.throwsAsync(groupOf(await scene.start()).join({}, { name: 'a:80' }), {
-    code: 'NODE_EXISTS',
-    message: /session's timeout.*'waitForName'/,
-  })
-})
-
 inBoth('a living member keeps its name until it leaves', async (t, { world, other, start }) => {
   const holder = await groupOf(other).join('holder', NAME)
   const groups = [groupOf(await start()), groupOf(await other.replica.openSession())]
@@ -169,10 +161,8 @@ test('an abort or close ends the waiting, and leaves no member and no watch', as
   t.is(other.existsSync('/g/a:80'), null)
 })
 
-inBoth('join waits neither for a persistent znode nor without a name', async (t, scene) => {
+inBoth('join does not wait for a persistent znode', async (t, scene) => {
   await scene.other.createPath('/g/a:80')
   const group = groupOf(await scene.start())
-  for (const options of [NAME, { name: 'a:80' }])
-    await t.throwsAsync(group.join({}, options), { code: 'NODE_EXISTS', message: /exists$/ })
-  t.is(await codeOf(group.join({}, { waitForName: true })), 'BAD_ARGUMENTS')
+  await t.throwsAsync(group.join({}, NAME), { code: 'NODE_EXISTS', message: /exists$/ })
 })

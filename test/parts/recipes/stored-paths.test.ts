@@ -111,7 +111,7 @@ test('locks and barriers leave the znodes that other releases expect', async (t)
   await world.advance(100)
   t.deepEqual(leavesOf(zk, '/r'), [
     '/r/barrier',
-    `/r/double/${zk.id}-member-0000000000`,
+    `/r/double/${zk.id}-1-member-0000000000`,
     '/r/double/ready',
     `/r/lock/${zk.id}-lock-0000000000`,
     `/r/locks/日%2Fx/${zk.id}-__WRIT__0000000000`,

@@ -125,7 +125,7 @@ for (const kind of ['replica', 'client']) {
     await Promise.all(topics.map((topic) => t.throwsAsync(topic.publish(1), refused)))
     await t.throwsAsync((await shared.settings('a', { initial: 1 })).set(2), refused)
     await t.throwsAsync(new recipes.Counter(zk, '/counters/a').add(1), refused)
-    await t.throwsAsync(new recipes.Queue(zk, '/new/a', { temporary: true }).put(''), refused)
+    await t.throwsAsync(new recipes.Queue(zk, '/new/a').put(''), refused)
     await eventually('the parents are gone', async () => (await count()) === before, 45_000)
   })
 }

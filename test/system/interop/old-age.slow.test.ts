@@ -15,13 +15,15 @@ import { op } from '../../../lib/index.js'
 import { replaceData } from '../../../lib/recipes/common/requests.js'
 import { ClientSource } from '../../../lib/recipes/store/client-source.js'
 import { TopicSubscribers } from '../../../lib/recipes/topic/topic-subscribers.js'
-import { Lock, Queue, Semaphore, Store, Topic } from '../../../lib/recipes/index.js'
+import { Lock, Semaphore, Store, Topic } from '../../../lib/recipes/index.js'
+import type { Queue } from '../../../lib/recipes/index.js'
 import { linkOf } from '../../parts/client/simulated.js'
 import { snapshotOf } from '../../parts/convert/files.js'
 import { AGED_ZXID, USES, WRITES, agedTree, agesBelow } from '../../parts/recipes/old-age.js'
 import type { Ages } from '../../parts/recipes/old-age.js'
 import { startZooKeeper, zooKeeperMissing } from './apache-zookeeper.js'
 import type { ApacheServer } from './apache-zookeeper.js'
+import { PersistentQueue } from '../../parts/recipes/queue/item-kinds.js'
 
 const missing = zooKeeperMissing()
 const run = missing === undefined ? test.serial : test.serial.skip
@@ -220,7 +222,7 @@ run('new holders wait for the last numbered one, and the znode keeps its ACL', a
 
 run('an item that is requeued for ever stops taking numbers', async (t) => {
   const client = await open(t)
-  const queue = new Queue(client, '/round')
+  const queue = new PersistentQueue(client, '/round')
   await queue.put('item')
   for (let round = 0; round < 5; round++) await (await queue.takeLocked()).requeue({ atEnd: true })
   t.is(String(await queue.take()), 'item')
@@ -228,20 +230,20 @@ run('an item that is requeued for ever stops taking numbers', async (t) => {
 })
 
 run('a delayed item with one of the last numbers becomes due', async (t) => {
-  const queue = new Queue(await open(t), '/late')
+  const queue = new PersistentQueue(await open(t), '/late')
   await queue.put('item', { delay: 50 })
   t.is(String(await queue.take()), 'item')
 })
 
 run('old items that are requeued together after the last number all stay', async (t) => {
-  const queue = new Queue(await open(t), '/requeued')
+  const queue = new PersistentQueue(await open(t), '/requeued')
   const items = await Promise.all(JOBS.map(() => queue.takeLocked()))
   await Promise.allSettled(items.map((item) => item.requeue({ atEnd: true })))
   t.deepEqual(await takeJobs(queue, JOBS.length), JOBS)
 })
 
 run('old delayed items that become due together after the last number all arrive', async (t) => {
-  t.deepEqual(await takeJobs(new Queue(await open(t), '/delayed'), JOBS.length), JOBS)
+  t.deepEqual(await takeJobs(new PersistentQueue(await open(t), '/delayed'), JOBS.length), JOBS)
 })
 
 run('a lock whose path has a persistent child names the cause of its end', async (t) => {

@@ -68,7 +68,12 @@ export class Writer {
 
   #queue(name: string, temporary = false): Queue {
     const { Queue } = this.#release.recipes
-    return new Queue(this.#zk, `/app/${name}`, temporary ? { temporary } : undefined)
+    const hasOption = temporary && Queue.length > 2
+    return Reflect.construct(Queue, [
+      this.#zk,
+      `/app/${name}`,
+      hasOption ? { temporary } : undefined,
+    ])
   }
 
   #note({ path }: Queue, state: keyof Jobs[string], value: string): void {

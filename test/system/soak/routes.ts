@@ -168,7 +168,7 @@ export const ROUTES: Readonly<Record<string, (call: Call) => Promise<unknown>>> 
   },
 
   'double-barrier': async ({ zk, path }) => {
-    const members = [1, 2].map(() => new DoubleBarrier(zk, path, 2, { temporary: true }))
+    const members = [1, 2].map(() => new DoubleBarrier(zk, path, 2))
     await Promise.all(members.map((member) => member.enter()))
     await Promise.all(members.map((member) => member.leave()))
   },
@@ -183,7 +183,7 @@ export const ROUTES: Readonly<Record<string, (call: Call) => Promise<unknown>>> 
   },
 
   queue: async ({ zk, path, key }) => {
-    const queue = new Queue(zk, path, { temporary: true })
+    const queue = new Queue(zk, path)
     try {
       const [data] = await Promise.all([queue.take(), queue.put(key)])
       assert.equal(String(data), key)

@@ -32,7 +32,7 @@ const NO_OVERLAP = '-'
 export interface StoredSchedule {
   readonly definition: Definition
   readonly data: Buffer
-  /** The queue's option `temporary`, for the jobs. */
+  /** True if the jobs are temporary items. */
   readonly isTemporary: boolean
   /** Unique for each call that has changed the schedule, and each time that it was set back. */
   readonly revision: string

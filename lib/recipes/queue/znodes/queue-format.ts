@@ -57,7 +57,7 @@ import type { Coordinator, Data } from '../../../app/session/coordinator.js'
  */
 export const ITEMS = 'items'
 /**
- * Holds the items that were put with the option `temporary`, and the markers of all items. It is
+ * Holds the temporary items, and the markers of all items. It is
  * deleted when it is empty.
  */
 export const TEMPORARY_ITEMS = 'temporary'

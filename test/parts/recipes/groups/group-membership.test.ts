@@ -33,12 +33,11 @@ test('members join with their metadata, and leave when their process ends', asyn
   t.deepEqual(told, ['+one', '+two', 'two {"port":2} → {"port":3}', '+three', '-three', '-two'])
 })
 
-test('a name can be used once, and members without a name get a number', async (t) => {
+test('members without a name get a number', async (t) => {
   const { sessions } = await scene(t)
   const [one, two] = sessions
   const [first, second] = [new GroupMembership(one, '/g'), new GroupMembership(two, '/g')]
   await first.join({}, { name: 'chair' })
-  t.is(await codeOf(second.join({}, { name: 'chair' })), 'NODE_EXISTS')
   const names = [(await second.join(1)).name, (await second.join(2)).name]
   t.is(new Set(names).size, 2)
   t.is(await codeOf(second.join({}, { name: 'a/b' })), 'BAD_ARGUMENTS')

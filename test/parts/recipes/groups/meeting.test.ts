@@ -149,7 +149,7 @@ test('the members of a double barrier enter together and leave together, in seve
     await world.until(() => outside === 3)
   }
   await sessions[0].sync()
-  t.deepEqual(namesIn(sessions[0], '/a/double'), ['ready'])
+  t.is(sessions[0].existsSync('/a/double'), null)
   t.is(watchesOf(sessions[0]), 0)
 })
 

@@ -14,24 +14,17 @@ import { oneVoter } from '../one-voter.js'
 import { ScriptedSession, outcomeOf, tick } from '../scripted-session.js'
 import { namesIn, watchesOf } from '../support.js'
 import { warningsLike } from '../../../support.js'
+import { Queue } from '../../../../lib/recipes/queue/queue.js'
 
 const READ_ONLY = [{ scheme: 'world', id: 'anyone', perms: 1 }]
 
-test('`waitForName` waits for a member, until an abort or a close, and never for a persistent znode', async (t) => {
+test('`join` waits for a name, until an abort or a close, and never for a persistent znode', async (t) => {
   const { world, zk } = await oneVoter(t)
   const [group, ending] = [new GroupMembership(zk, '/g'), new AbortController()]
-  const options = { name: 'a', waitForName: true, signal: ending.signal }
+  const options = { name: 'a', signal: ending.signal }
   const first = await group.join(1, options)
-  t.like(
-    await t.throwsAsync(group.join(2, { name: 'a' }), { message: /pass the option 'waitForName'/ }),
-    { code: 'NODE_EXISTS', path: '/g/a' },
-  )
   await zk.create('/g/fixed')
-  for (const waitForName of [true, false])
-    await t.throwsAsync(group.join(2, { name: 'fixed', waitForName }), {
-      code: 'NODE_EXISTS',
-      message: /^(?!.*waitForName)/,
-    })
+  await t.throwsAsync(group.join(2, { name: 'fixed' }), { code: 'NODE_EXISTS' })
   await Promise.all([
     group.join(2, options),
     world.advance(50).then(() => first[Symbol.asyncDispose]()),
@@ -203,26 +196,21 @@ test('a client infers an opening from a replaced barrier, unless that has only b
   }
 })
 
-test('`temporary` overrides the default of the session, and needs all members of a round', async (t) => {
+test('groups, double barriers and queues leave no znodes, with and without `resume`', async (t) => {
   const { world, zk, other } = await oneVoter(t)
-  for (const [name, session, flags] of [
-    ['gone', zk, [true, true]],
-    ['kept', other, [false, false]],
-    ['mixed', zk, [true, false]],
-  ] as const) {
-    const members = flags.map(
-      (temporary) => new DoubleBarrier(session, `/d/${name}`, 2, { temporary }),
-    )
+  for (const [index, session] of [zk, other].entries()) {
+    const members = [1, 2].map(() => new DoubleBarrier(session, `/all/d${index}`, 2))
     await Promise.all(members.map((member) => member.enter()))
     await t.throwsAsync(members[0]!.enter(), { message: /again: await leave\(\) first$/ })
     await Promise.all(members.map((member) => member.leave()))
     await members[0]![Symbol.asyncDispose]()
-    await (
-      await new GroupMembership(session, `/g/${name}`, { temporary: flags[0] }).join(1)
-    ).leave()
+    await (await new GroupMembership(session, `/all/g${index}`).join(1)).leave()
+    const queue = new Queue(session, `/all/q${index}`)
+    await queue.put('job')
+    await queue.take()
   }
-  await world.until(() => namesIn(zk, '/g').length < 2, { timeout: 120_000 })
-  t.deepEqual([namesIn(zk, '/d'), namesIn(zk, '/g')], [['kept', 'mixed'], ['kept']])
+  await world.advance(120_000)
+  t.deepEqual(namesIn(zk, '/all'), [])
 })
 
 test('a waiting member of a double barrier rejects if its znodes are changed by hand', async (t) => {

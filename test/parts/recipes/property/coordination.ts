@@ -214,7 +214,7 @@ const doubleBarrier: Property<Coordinator> = {
     return {
       use: async (user) => {
         const { session, dice } = user
-        const it = new DoubleBarrier(session, '/double', size, { temporary: dice.integer(4) > 0 })
+        const it = new DoubleBarrier(session, '/double', size)
         // A member that waits enters again in the next session. One that is inside has left with
         // its session.
         let present: Part | undefined

@@ -23,6 +23,7 @@ import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
 import type * as frame from './frame.js'
 import { adds, finds, findsAny, removes, removesAny, unexplained } from './id-history.js'
 import type { Call, Effect } from './id-history.js'
+import { queueOfKind } from '../queue/item-kinds.js'
 
 type Property = frame.Property<Coordinator>
 type User = frame.User<Coordinator>
@@ -68,7 +69,10 @@ function strayIn(session: Session): string | undefined {
 
 async function withQueues(user: User, use: (queues: Queues) => Promise<void>): Promise<void> {
   const { session } = user
-  const queues = [new Queue(session, PATH), new Queue(session, PATH, { temporary: true })] as const
+  const queues = [
+    queueOfKind(session, PATH, { temporary: false }),
+    new Queue(session, PATH),
+  ] as const
   try {
     await use(queues)
   } finally {

@@ -6,6 +6,7 @@ import type { CompletedItem, DeadLetter, ListedItem } from '../../../../lib/reci
 import type { User } from '../property/frame.js'
 import type { Call, History, Listed, Request } from './history.js'
 import type { AnyState, Outcome, PutOptions } from './model.js'
+import { PersistentQueue } from '../queue/item-kinds.js'
 
 export const QUEUE = '/model/jobs'
 /** The reason of an abort by the test. */
@@ -23,8 +24,8 @@ export class RecordedQueue {
   constructor(user: User<Coordinator>, caller: number, history: History) {
     this.user = user
     this.caller = caller
-    this.queue = new Queue(user.session, QUEUE)
-    this.#temporary = new Queue(user.session, QUEUE, { temporary: true })
+    this.queue = new PersistentQueue(user.session, QUEUE)
+    this.#temporary = new Queue(user.session, QUEUE)
     this.#history = history
     this.recordSession()
   }

@@ -17,6 +17,7 @@ import type { Property, Subject, Trial, User } from '../property/frame.js'
 import { stepClock } from '../support.js'
 import { cronOf } from './schedule-model.js'
 import { ScheduleReplay } from './schedule-replay.js'
+import { queueOfKind } from '../queue/item-kinds.js'
 
 const QUEUE = '/scheduled/jobs'
 const STEADY = { every: 1000 }
@@ -80,7 +81,7 @@ class SchedulesSubject implements Subject<Coordinator> {
     const { session, dice } = user
     if (user.isClient) stepClock(session, dice.pick([-3_600_000, 0, 3_600_000]))
     if (this.#trial.seed % 2 === 0) compareOnlyVersions(session)
-    const queue = new Queue(session, QUEUE, { temporary: dice.chance(0.5) })
+    const queue = queueOfKind(session, QUEUE, { temporary: dice.chance(0.5) })
     const own = `own ${(this.#users += 1)}`
     await this.#workDuring(queue, async () => {
       while (user.goesOn()) {

@@ -115,7 +115,7 @@ test("a queue's invalid argument is refused with its name, its rule and its valu
       "option 'keepCompleted.evict' must be a boolean, not 1",
       () => consume({ keepCompleted: { evict: 1 } }),
     ],
-    ["option 'temporary' must be a boolean, not 1", () => new Queue(zk, '/q', { temporary: ONE })],
+    ['too many arguments: a queue has no options', () => Reflect.construct(Queue, [zk, '/q', {}])],
     ["option 'running' must be a boolean, not 1", () => queue.cancel('a', { running: ONE })],
     ["option 'filter' must be a function, not 1", () => queue.retryAll({ filter: ONE })],
     ["option 'onProgress' must be a function, not 1", () => queue.retryAll({ onProgress: ONE })],

@@ -2,11 +2,11 @@
 // The property `queue-blame` checks the same rules with many seeds.
 import test from 'ava'
 import type { Session } from '../../../../lib/index.js'
-import { Queue } from '../../../../lib/recipes/index.js'
 import type { ConsumeOptions } from '../../../../lib/recipes/index.js'
 import type { Ensemble } from '../../../../lib/testing/index.js'
 import { namesIn, scene } from '../support.js'
 import { clientOf, oneVoter } from './small-state.js'
+import { PersistentQueue } from './item-kinds.js'
 
 const TURNS = '/zookeeper/final-attempts'
 const COORDINATED = { deaths: 2, coordinateFinalAttempts: true }
@@ -14,7 +14,7 @@ const never = (): Promise<void> => new Promise(() => undefined)
 
 /** Puts a job, with the delivery records of earlier crashes. */
 async function put(zk: Session, queue: string, job: string, ...records: string[]): Promise<void> {
-  const path = await new Queue(zk, queue).put(job)
+  const path = await new PersistentQueue(zk, queue).put(job)
   for (const [id, data] of records.entries())
     await zk.createPath(`${path!.replace('items', 'begun')}@${id}`, data)
 }
@@ -25,7 +25,7 @@ function work(
   job: (name: string) => unknown,
   options: ConsumeOptions,
 ): void {
-  new Queue(zk, queue)
+  new PersistentQueue(zk, queue)
     .consume(async (data) => void (await job(String(data))), {
       attempts: 1,
       onError: () => undefined,
@@ -42,7 +42,9 @@ async function startEndless(world: Ensemble, zk: Session): Promise<void> {
 }
 
 async function deadIn(zk: Session, ...queues: string[]): Promise<string[]> {
-  const letters = await Promise.all(queues.map((queue) => new Queue(zk, queue).deadLetters()))
+  const letters = await Promise.all(
+    queues.map((queue) => new PersistentQueue(zk, queue).deadLetters()),
+  )
   return letters.flat().map(({ data }) => String(data))
 }
 
@@ -238,7 +240,7 @@ test('a worker that stops gives up its place in the wait for the turn', async (t
   work(one, '/a', never, COORDINATED)
   await put(two, '/b', 'suspect', '')
   const options = { attempts: 1, ...COORDINATED, signal: stopping.signal }
-  const working = new Queue(two, '/b').consume(() => t.fail(), options)
+  const working = new PersistentQueue(two, '/b').consume(() => t.fail(), options)
   await world.advance(1000)
   stopping.abort(new Error('enough'))
   await t.throwsAsync(working, { message: 'enough' })
@@ -471,7 +473,7 @@ test('a queue goes on when its waiting final attempt is removed, although the tu
   await put(one, '/b', 'suspect', '')
   work(one, '/b', job, { deaths: 2 })
   await world.advance(1000)
-  await new Queue(one, '/b').clear('waiting')
+  await new PersistentQueue(one, '/b').clear('waiting')
   await put(one, '/b', 'fresh')
   await world.advance(1000)
   t.deepEqual(log, ['+fresh', '-fresh'])
@@ -489,7 +491,7 @@ for (const pauseMs of [0, 50, 3000])
     await put(one, '/b', 'later')
     work(one, '/b', job, { deaths: 2, concurrency: 4 })
     await world.advance(1500)
-    const queue = new Queue(one, '/b')
+    const queue = new PersistentQueue(one, '/b')
     await queue.pause()
     await world.advance(pauseMs)
     await queue.resume()
@@ -501,7 +503,7 @@ test('final attempts keep their order when the rate is used up', async (t) => {
   const { world, sessions } = await scene(t)
   const [one] = sessions
   const { log, job } = timedJob(world)
-  const queue = new Queue(one, '/a')
+  const queue = new PersistentQueue(one, '/a')
   for (let count = 0; count < 60; count += 1) await queue.put('early')
   work(one, '/a', job, { deaths: 2, concurrency: 4, rate: { limit: 60, interval: 10_000 } })
   await world.advance(2000)
@@ -530,7 +532,7 @@ for (const kind of ['replica', 'client'])
     await put(zk, '/a', 'running')
     await put(zk, '/a', 'suspect', '')
     const options = { attempts: 1, deaths: 2, concurrency: 2, onError: () => undefined }
-    const working = new Queue(session, '/a').consume(() => world.advance(5000), options)
+    const working = new PersistentQueue(session, '/a').consume(() => world.advance(5000), options)
     const ended = t.throwsAsync(working, { code: 'SESSION_CLOSED' })
     await world.advance(1000)
     await session.close()

@@ -27,8 +27,8 @@ for (const kind of ['replica', 'second session', 'client']) {
       const { world, client, other } = await simulated(t)
       const session: Coordinator = kind === 'client' ? client : other
       const caller = kind === 'second session' ? await other.replica.openSession() : session
-      const queue = new Queue(session, '/jobs', { temporary: true })
-      const callers = new Queue(caller, '/jobs', { temporary: true })
+      const queue = new Queue(session, '/jobs')
+      const callers = new Queue(caller, '/jobs')
       for (let at = 0; at < JOBS; at++) await queue.put(String(at), { id: String(at) })
       const seen: boolean[] = []
       const stop = new AbortController()

@@ -4,8 +4,9 @@ import { QUOTA_RESERVE_BYTES, QUOTA_RESERVE_COUNT } from '../../../../lib/core/b
 import { op } from '../../../../lib/index.js'
 import type { Coordinator } from '../../../../lib/index.js'
 import { withQuotaReserve, withReserve } from '../../../../lib/recipes/common/reserve.js'
-import { Queue } from '../../../../lib/recipes/index.js'
+import type { Queue } from '../../../../lib/recipes/index.js'
 import { clientOf, fail, oneVoter, work } from './small-state.js'
+import { PersistentQueue } from './item-kinds.js'
 
 const code = 'QUOTA_EXCEEDED'
 
@@ -23,7 +24,7 @@ for (const kind of ['replica', 'client'])
       const { world, zk } = await oneVoter(t)
       await zk.create('/q', '')
       await zk.setQuota('/q', { ...limits, reserve: true })
-      const queue = new Queue(kind === 'client' ? await clientOf(world) : zk, '/q')
+      const queue = new PersistentQueue(kind === 'client' ? await clientOf(world) : zk, '/q')
       t.is(await putAll(queue), fitting)
       await (await queue.takeLocked()).done()
       await putAll(queue)
@@ -88,7 +89,7 @@ for (const kind of ['replica', 'client'])
       const { world, zk } = await oneVoter(t)
       await zk.create('/q', '')
       await zk.setQuota('/q', { hardCount: 20 })
-      const queue = new Queue(kind === 'client' ? await clientOf(world) : zk, '/q')
+      const queue = new PersistentQueue(kind === 'client' ? await clientOf(world) : zk, '/q')
       const count = await putAll(queue)
       const message = /^no job of \/q can start, .* is full, raise it\. .*'reserve: true'/
       await t.throwsAsync(queue.consume(fail), { code, message })

@@ -7,6 +7,7 @@ import type { Ensemble } from '../../../../lib/testing/index.js'
 import { ClientMachine } from '../../../simulation/clients/client-machine.js'
 import { connectFrom, simulated } from '../../client/simulated.js'
 import { codeOf, namesIn, reasonOf } from '../support.js'
+import { PersistentQueue } from './item-kinds.js'
 
 interface Queues {
   readonly world: Ensemble
@@ -34,8 +35,8 @@ function inBoth(title: string, run: (t: ExecutionContext, queues: Queues) => Pro
             : connectFrom(machine, gateways.connectString, { resume: true })),
         )
       }
-      const one = new Queue(sessions[0]!, '/jobs')
-      const two = new Queue(sessions[1]!, '/jobs', { temporary: true })
+      const one = new PersistentQueue(sessions[0]!, '/jobs')
+      const two = new Queue(sessions[1]!, '/jobs')
       await run(t, { world, one, two, sessions, zk })
     })
   }

@@ -2,11 +2,11 @@
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
-import { Queue } from '../../../../lib/recipes/index.js'
 import type { ConsumeOptions, QueueItem } from '../../../../lib/recipes/index.js'
 import { warningsLike } from '../../../support.js'
 import { simulated, TIMEOUT_MS } from '../../client/simulated.js'
 import { namesIn } from '../support.js'
+import { PersistentQueue } from './item-kinds.js'
 
 const JOB_MS = 4 * TIMEOUT_MS
 
@@ -23,13 +23,13 @@ async function start(t: ExecutionContext, kind: 'replica' | 'client', resume = t
     if (kind === 'client') machine.resume()
     else await world.resume(3)
   }
-  await new Queue(other, '/jobs').put('report')
+  await new PersistentQueue(other, '/jobs').put('report')
   let runs = 0
   const consume = (
     job: (item: QueueItem<Coordinator>) => Promise<unknown>,
     options: ConsumeOptions = { attempts: 3 },
   ): Promise<unknown> =>
-    new Queue(session, '/jobs')
+    new PersistentQueue(session, '/jobs')
       .consume(async (_, item) => {
         runs += 1
         await job(item)
@@ -85,9 +85,11 @@ for (const kind of ['replica', 'client'] as const) {
     const { other, session, compute } = await start(t, kind)
     let runs = 0
     const job = () => ((runs += 1), compute().then(() => runs))
-    const queue = new Queue(other, '/reports')
+    const queue = new PersistentQueue(other, '/reports')
     await queue.put('', { id: 'a' })
-    void new Queue(session, '/reports').withResults().consume(job, { keepCompleted: { count: 1 } })
+    void new PersistentQueue(session, '/reports')
+      .withResults()
+      .consume(job, { keepCompleted: { count: 1 } })
     t.deepEqual([await queue.result('a'), runs], [1, 1])
   })
 
@@ -98,7 +100,7 @@ for (const kind of ['replica', 'client'] as const) {
       void consume((item) => compute().then(() => item.held), { attempts: 3, deaths: 2 })
       await world.advance(4 * JOB_MS)
       t.is(runs(), 2)
-      const [letter] = await new Queue(other, '/jobs').deadLetters()
+      const [letter] = await new PersistentQueue(other, '/jobs').deadLetters()
       t.regex(letter!.error, /^2 sessions have expired while processing this item. In 2 of these/)
     },
   )
@@ -107,7 +109,7 @@ for (const kind of ['replica', 'client'] as const) {
     `a final attempt on a ${kind} waits for a job that outlives its session`,
     async (t) => {
       const { world, other, compute, consume, left, runs } = await start(t, kind)
-      const suspect = await new Queue(other, '/jobs').put('suspect')
+      const suspect = await new PersistentQueue(other, '/jobs').put('suspect')
       await other.createPath(`${suspect!.replace('items', 'begun')}@1`, '')
       const job = async (): Promise<void> => {
         if (runs() > 1) return
@@ -126,7 +128,7 @@ for (const kind of ['replica', 'client'] as const) {
     `a new worker on a ${kind} goes on beside a final attempt that has blocked`,
     async (t) => {
       const { world, other, compute, consume, left, runs } = await start(t, kind)
-      const queue = new Queue(other, '/jobs')
+      const queue = new PersistentQueue(other, '/jobs')
       await other.createPath(`/jobs/begun/${left()[0]}@1`, '')
       const options = { attempts: 3, deaths: 2 }
       void consume(() => compute().then(() => world.advance(3 * JOB_MS)), options)
@@ -146,7 +148,7 @@ for (const kind of ['replica', 'client'] as const) {
         `a ${kind} awaits its final attempt that ${hasSeenLoss ? 'gives up' : 'succeeds'} in the next session${coordinateFinalAttempts ? ', if coordinated' : ''}`,
         async (t) => {
           const { world, other, compute, consume, left, runs } = await start(t, kind)
-          const queue = new Queue(other, '/jobs')
+          const queue = new PersistentQueue(other, '/jobs')
           await other.createPath(`/jobs/begun/${left()[0]}@1`, '')
           const job = async (item: QueueItem<Coordinator>): Promise<unknown> => {
             if (runs() > 1) return undefined
@@ -169,7 +171,7 @@ test.serial(
   'a new worker does not wait for a final attempt that was lost in an outage',
   async (t) => {
     const { world, machine, client, other } = await simulated(t, { resume: true })
-    const queue = new Queue(other, '/jobs')
+    const queue = new PersistentQueue(other, '/jobs')
     const suspect = await queue.put('suspect')
     await other.createPath(`${suspect!.replace('items', 'begun')}@1`, '')
     const runs: string[] = []
@@ -179,7 +181,7 @@ test.serial(
     )
     const options = { attempts: 3, deaths: 2, onError: () => undefined }
     const work = (): unknown =>
-      new Queue(client, '/jobs').consume(job, options).catch(() => undefined)
+      new PersistentQueue(client, '/jobs').consume(job, options).catch(() => undefined)
     work()
     await world.advance(500)
     machine.isolate()
@@ -247,7 +249,7 @@ for (const isFenced of [false, true]) {
       if (runs() === 1) await compute()
     })
     await world.until(() => runs() === 1)
-    const taken = await new Queue(other, '/jobs').takeLocked()
+    const taken = await new PersistentQueue(other, '/jobs').takeLocked()
     await world.advance(2 * JOB_MS)
     t.true(taken.held && other.existsSync(taken.path) !== null)
     await taken.requeue()

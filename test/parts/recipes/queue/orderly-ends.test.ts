@@ -5,11 +5,11 @@ import type { ExecutionContext } from 'ava'
 import { Random } from '../../../../lib/core/base/random.js'
 import { DELIVERY_WILL, hasSurvived } from '../../../../lib/recipes/queue/znodes/queue-format.js'
 import type { Coordinator, Session } from '../../../../lib/index.js'
-import { Queue } from '../../../../lib/recipes/index.js'
 import type { Ensemble } from '../../../../lib/testing/index.js'
 import { ClientMachine } from '../../../simulation/clients/client-machine.js'
 import { Gateways } from '../../../simulation/clients/gateways.js'
 import { namesIn, scene, stepClock } from '../support.js'
+import { PersistentQueue, queueOfKind } from './item-kinds.js'
 
 const SEEDS = Number(process.env['VIVARIUM_SEEDS'] ?? 3)
 const QUEUES = ['/mails', '/videos', '/reports']
@@ -34,7 +34,7 @@ function work(session: Coordinator, queue: string, concurrency: number, deaths =
   const stopping = new AbortController()
   const job = (data: Buffer): Promise<void> =>
     new Promise((resolve) => running.set(String(data), resolve))
-  new Queue(session, queue)
+  new PersistentQueue(session, queue)
     .consume(job, { attempts: 100, deaths, concurrency, signal: stopping.signal, onError() {} })
     .catch(() => undefined)
   const end = (): void => running.forEach((resolve) => resolve())
@@ -48,7 +48,7 @@ async function endProcesses(t: ExecutionContext, seed: number): Promise<void> {
   const { world, sessions } = await scene(t, { seed })
   const [observer] = sessions
   for (const path of QUEUES) {
-    const queue = new Queue(observer, path, { temporary: random.chance(0.5) })
+    const queue = queueOfKind(observer, path, { temporary: random.chance(0.5) })
     await Promise.all(Array.from({ length: JOBS }, (_, at) => queue.put(`${path} ${at}`)))
   }
   // The locks of that queue have no wills.
@@ -118,7 +118,7 @@ async function withWills(t: ExecutionContext, seed = 7) {
   const { world, sessions } = await scene(t, { seed })
   const zk = sessions.find(({ replica }) => replica.status().role === 'leading')!
   const worker = sessions.find((one) => one !== zk)!
-  const queue = new Queue(zk, '/jobs')
+  const queue = new PersistentQueue(zk, '/jobs')
   for (const id of ['a', 'b']) await queue.put(id, { id })
   await worker.sync()
   const jobs = work(worker, '/jobs', 2)
@@ -172,7 +172,7 @@ test('a session that survives the execution of its wills removes their records',
 test('a late success removes the record of a will, and a late failure marks it', async (t) => {
   const { world, sessions } = await scene(t)
   const [zk, worker] = sessions
-  const queue = new Queue(zk, '/jobs')
+  const queue = new PersistentQueue(zk, '/jobs')
   for (const data of ['succeeds', 'fails']) await queue.put(data)
   await worker.sync()
   const ends: (() => void)[] = []
@@ -180,7 +180,7 @@ test('a late success removes the record of a will, and a late failure marks it',
     await new Promise<void>((resolve) => ends.push(resolve))
     if (String(data) === 'fails') throw new Error('late')
   }
-  new Queue(worker, '/jobs')
+  new PersistentQueue(worker, '/jobs')
     .consume(job, { attempts: 5, concurrency: 2, onError() {} })
     .catch(() => undefined)
   await world.until(() => ends.length === 2)

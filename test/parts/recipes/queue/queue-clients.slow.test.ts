@@ -6,6 +6,7 @@ import { indexOf } from '../../../../lib/recipes/queue/index/queue-index.js'
 import { ClientMachine } from '../../../simulation/clients/client-machine.js'
 import { connectFrom, simulated } from '../../client/simulated.js'
 import type { Scene } from '../../client/simulated.js'
+import { PersistentQueue, queueOfKind } from './item-kinds.js'
 
 const ITEM_BYTES = 20_000
 
@@ -24,11 +25,11 @@ test('a producer watches nothing, and a consumer downloads only the items that i
   const { gateways, machine, client, other } = await simulated(t)
   const data = Buffer.alloc(ITEM_BYTES)
   for (const temporary of [false, true]) {
-    const queue = new Queue(other, '/jobs', { temporary })
+    const queue = queueOfKind(other, '/jobs', { temporary })
     await Promise.all([0, 0, 0, 0, 0, 0, 60_000, 60_000].map((delay) => queue.put(data, { delay })))
   }
   const received = downloads(machine)
-  const queue = new Queue(client, '/jobs')
+  const queue = new PersistentQueue(client, '/jobs')
   await Promise.all([queue.put(data), queue.put(data, { delay: 60_000 })])
   t.true(received() < 1500)
   for (const replica of gateways.inside.replicas.values()) t.is(replica.status().watches, 0)
@@ -66,7 +67,7 @@ for (const bytes of [10, 3000]) {
 
 test('a client that is loading a long queue counts it without a second listing', async (t) => {
   const { client, other, machine } = await simulated(t, { size: 1 })
-  const producer = new Queue(other, '/jobs')
+  const producer = new PersistentQueue(other, '/jobs')
   await Promise.all(Array.from({ length: 3100 }, () => producer.put('')))
   await producer.put('', { delay: 60_000 })
   await (await producer.takeLocked()).bury('bad')
@@ -76,14 +77,14 @@ test('a client that is loading a long queue counts it without a second listing',
   Object.defineProperty(index, 'hasLoaded', { get: () => false, set() {} })
   await client.patient.sync()
   const received = downloads(machine)
-  const counts = await new Queue(client, '/jobs').counts({ timeout: 5000 })
+  const counts = await new PersistentQueue(client, '/jobs').counts({ timeout: 5000 })
   t.deepEqual(counts, { waiting: 3098, running: 1, delayed: 1, dead: 1 })
   t.true(received() < 5000)
 })
 
 test('a client counts the failed items of a long queue also if a quota leaves them no error records', async (t) => {
   const { world, client, other } = await simulated(t, { size: 1 })
-  const queue = new Queue(other, '/jobs', { temporary: true })
+  const queue = new Queue(other, '/jobs')
   await Promise.all(
     Array.from({ length: 1010 }, (_, at) => queue.put('', { id: `${at}`, key: `${at % 7}` })),
   )
@@ -91,12 +92,12 @@ test('a client counts the failed items of a long queue also if a quota leaves th
   const fail = () => world.advance(10).then(() => Promise.reject(new Error('down')))
   queue.consume(fail, { attempts: 2, retryDelay: 60_000 }).catch(() => undefined)
   await world.advance(1000)
-  t.like(await new Queue(client, '/jobs').counts(), { waiting: 1003, delayed: 7 })
+  t.like(await new PersistentQueue(client, '/jobs').counts(), { waiting: 1003, delayed: 7 })
 })
 
 test('the first failures of many jobs at once need no request for each', async (t) => {
   const { world, client, other } = await simulated(t)
-  const queue = new Queue(client, '/jobs')
+  const queue = new PersistentQueue(client, '/jobs')
   await Promise.all(Array.from({ length: 40 }, () => queue.put('')))
   const failing = world.advance(2000).then(() => other.scope.state.lastZxid)
   const fail = () => failing.then(() => Promise.reject(new Error('down')))
@@ -110,7 +111,7 @@ test('the first failures of many jobs at once need no request for each', async (
 for (const call of ['clear', 'retryAll']) {
   test(`${call} begins no write after its timeout, and does not claim to have written nothing`, async (t) => {
     const { world, client, other, machine } = await simulated(t, { size: 1 })
-    const [queue, far] = [new Queue(other, '/jobs'), new Queue(client, '/jobs')]
+    const [queue, far] = [new PersistentQueue(other, '/jobs'), new PersistentQueue(client, '/jobs')]
     await Promise.all(Array.from({ length: 210 }, () => queue.put('')))
     for (let count = 0; count < 210; count++) await (await queue.takeLocked()).bury('bad')
     const options = { timeout: 1000, onProgress: () => machine.isolate() }
@@ -124,7 +125,7 @@ for (const call of ['clear', 'retryAll']) {
 }
 
 test('an abort between two batches of clear says that the call has written', async (t) => {
-  const queue = new Queue((await simulated(t, { size: 1 })).other, '/jobs')
+  const queue = new PersistentQueue((await simulated(t, { size: 1 })).other, '/jobs')
   await Promise.all(Array.from({ length: 210 }, () => queue.put('')))
   const stop = new AbortController()
   const clearing = queue.clear('waiting', { signal: stop.signal, onProgress: () => stop.abort() })
@@ -147,7 +148,7 @@ test('puts keep their order if another process creates the folder between them',
     await other.create('/jobs/items')
     throw missed
   }) as typeof create
-  const queue = new Queue(client, '/jobs')
+  const queue = new PersistentQueue(client, '/jobs')
   const paths = await Promise.all(['first', 'second', 'third'].map((data) => queue.put(data)))
   t.deepEqual(paths, paths.toSorted())
 })
@@ -157,9 +158,9 @@ test('temporary items are taken after the others, in the order of their puts', a
   // The names have the zxids of the producers' keep-alive nodes.
   for (const [name, data] of Object.entries({ '7.1': 'a', '9.1': 'b', '7.2': 'c', '8.1': 'd' }))
     await other.createPath(`/jobs/temporary/item-0100-${name}`, data)
-  for (const data of ['x', 'y']) await new Queue(other, '/jobs').put(data)
+  for (const data of ['x', 'y']) await new PersistentQueue(other, '/jobs').put(data)
   await client.sync()
-  const queue = new Queue(client, '/jobs')
+  const queue = new PersistentQueue(client, '/jobs')
   const taken = await Promise.all(Array.from({ length: 6 }, () => queue.take()))
   t.deepEqual(taken.map(String), ['x', 'y', 'a', 'b', 'c', 'd'])
 })
@@ -176,10 +177,10 @@ test('idle clients do not all try to lock each new item', async (t) => {
       if (ops[0]?.kind === 'check') attempts += 1
       return multi(ops)
     }
-    void new Queue(client, '/jobs').consume(() => void (processed += 1))
+    void new PersistentQueue(client, '/jobs').consume(() => void (processed += 1))
   }
   for (let number = 1; number <= items; number++) {
-    await new Queue(other, '/jobs').put('')
+    await new PersistentQueue(other, '/jobs').put('')
     await world.until(() => processed === number)
   }
   t.true(attempts < (consumers * items) / 2, `${attempts} attempts`)
@@ -187,12 +188,12 @@ test('idle clients do not all try to lock each new item', async (t) => {
 
 test('a client buries an item on which processes have died, and sweeps the delivery records', async (t) => {
   const { world, client, other } = await simulated(t)
-  const path = await new Queue(other, '/jobs').put('poison')
+  const path = await new PersistentQueue(other, '/jobs').put('poison')
   const delivery = path.replace('items', 'begun')
   await other.createPath(`${delivery}@1`)
   await other.createPath(`${delivery}@-72057594037927937`, 'alone')
   await other.createPath('/jobs/begun/item-0100-0000000099@1')
-  const queue = new Queue(client, '/jobs')
+  const queue = new PersistentQueue(client, '/jobs')
   void queue.consume(() => t.fail('the item was processed'), { attempts: 3, deaths: 2 })
   await world.until(() => other.existsSync('/jobs/begun')?.numChildren === 0)
   t.like(await queue.deadLetters(), [{ error: '2 processes have died while processing this item' }])
@@ -206,7 +207,7 @@ test("near the end of Apache's sequence numbers, a client puts temporary items",
   Object.defineProperty(patient, 'origin', { value: { ...client.origin, isZooKeeper: () => true } })
   patient.create = (async (path: string, data: string, options: object) =>
     (await create(path, data, options)).replace(/\d{10}$/, '2100000000')) as typeof create
-  const queue = new Queue(client, '/jobs')
+  const queue = new PersistentQueue(client, '/jobs')
   t.regex(await queue.put('a'), /^\/jobs\/items\//)
   t.regex(await queue.put('b'), /^\/jobs\/temporary\//)
   t.deepEqual([await queue.take(), await queue.take()].map(String), ['a', 'b'])

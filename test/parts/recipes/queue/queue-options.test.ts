@@ -3,17 +3,18 @@ import test from 'ava'
 import { Queue } from '../../../../lib/recipes/index.js'
 import type { QueueItem } from '../../../../lib/recipes/index.js'
 import { codeOf, namesIn, reasonOf, scene, stepClock } from '../support.js'
+import { PersistentQueue, queueOfKind } from './item-kinds.js'
 
 test('no way of taking gets a delayed item early, even if its clock is ahead', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two] = sessions.filter(({ replica }) => replica.status().role !== 'leading')
-  const queue = new Queue(one!, '/jobs')
+  const queue = new PersistentQueue(one!, '/jobs')
   const start = world.now
   for (const delay of [9000, 3000, 6000]) await queue.put(String(delay), { delay })
   stepClock(two!, 3_600_000)
   await one!.close()
   await world.until(() => two!.alive)
-  const worker = new Queue(two!, '/jobs')
+  const worker = new PersistentQueue(two!, '/jobs')
   const given: string[] = []
   const record = (data: Buffer): void => {
     given.push(`${String(data)} after ${Math.floor((world.now - start) / 1000)} s`)
@@ -32,7 +33,7 @@ test('no way of taking gets a delayed item early, even if its clock is ahead', a
 test('delayed items share one timer, and their producer makes them ordinary items in their order', async (t) => {
   const { world, sessions } = await scene(t)
   const [one] = sessions
-  const queue = new Queue(one, '/jobs')
+  const queue = new PersistentQueue(one, '/jobs')
   const { clock } = one
   const setTimer = clock.setTimer.bind(clock)
   let timers = 0
@@ -55,7 +56,7 @@ test('delayed items share one timer, and their producer makes them ordinary item
 
 test('`concurrency` items run at a time, and an abort waits for all of them', async (t) => {
   const { world, sessions } = await scene(t)
-  const queue = new Queue(sessions[0], '/jobs')
+  const queue = new PersistentQueue(sessions[0], '/jobs')
   await Promise.all(Array.from({ length: 10 }, (_, index) => queue.put(String(index))))
   const abort = new AbortController()
   let [running, most, begun] = [0, 0, 0]
@@ -77,7 +78,7 @@ test('`concurrency` items run at a time, and an abort waits for all of them', as
 test('after its timeout a consumer is told to stop, and the attempt fails even if it hangs', async (t) => {
   const { world, sessions } = await scene(t)
   const [one] = sessions
-  const queue = new Queue(one, '/jobs')
+  const queue = new PersistentQueue(one, '/jobs')
   for (const item of ['hangs', 'quick']) await queue.put(item)
   const items: QueueItem[] = []
   const consumer = async (data: Buffer, item: QueueItem): Promise<void> => {
@@ -97,9 +98,9 @@ test('after its timeout a consumer is told to stop, and the attempt fails even i
 test('temporary items leave no znode behind, however they end', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two] = sessions
-  const queue = new Queue(one, '/users/ann/mails', { temporary: true })
+  const queue = new Queue(one, '/users/ann/mails')
   await Promise.all([queue.put('late', { delay: 3000 }), queue.put('a'), queue.put('b')])
-  const worker = new Queue(two, queue.path)
+  const worker = new PersistentQueue(two, queue.path)
   await (await worker.takeLocked()).requeue({ atEnd: true })
   t.is(String(await worker.take()), 'b')
   await (await worker.takeLocked()).bury('no')
@@ -116,7 +117,7 @@ test('no two items have the same name, even if the queue was empty in between', 
   const { world, sessions } = await scene(t)
   const [one] = sessions
   for (const temporary of [false, true]) {
-    const queue = new Queue(one, `/users/${temporary}`, { temporary })
+    const queue = queueOfKind(one, `/users/${temporary}`, { temporary })
     const first = await queue.put('a')
     await queue.take()
     await world.advance(5000)
@@ -126,7 +127,7 @@ test('no two items have the same name, even if the queue was empty in between', 
 
 test('wrong options of a queue are refused with their names', async (t) => {
   const { sessions } = await scene(t)
-  const queue = new Queue(sessions[0], '/jobs')
+  const queue = new PersistentQueue(sessions[0], '/jobs')
   const consumer = (): void => undefined
   for (const [pattern, call] of [
     [/'delay'.*NaN/, () => queue.put('a', { delay: NaN })],
@@ -143,7 +144,6 @@ test('wrong options of a queue are refused with their names', async (t) => {
       // @ts-expect-error -- not a boolean
       () => queue.consume(consumer, { attempts: 1, coordinateFinalAttempts: 2000 }),
     ],
-    [/'temporary'/, async () => new Queue(sessions[0], '/jobs', { temporary: 1 as never })],
   ] as const) {
     await t.throwsAsync(call, { code: 'BAD_ARGUMENTS', message: pattern })
   }
@@ -151,7 +151,7 @@ test('wrong options of a queue are refused with their names', async (t) => {
 
 test('a queue with a path near the limit gives its item or a coded error', async (t) => {
   const { sessions } = await scene(t)
-  const queueOf = (bytes: number): Queue => new Queue(sessions[0], '/'.padEnd(bytes, 'x'))
+  const queueOf = (bytes: number): Queue => new PersistentQueue(sessions[0], '/'.padEnd(bytes, 'x'))
   await queueOf(4068).put('fits')
   t.is(String(await queueOf(4068).take()), 'fits')
   const consume = (bytes: number): Promise<unknown> =>
@@ -162,7 +162,7 @@ test('a queue with a path near the limit gives its item or a coded error', async
 
 test('a waiting consumer keeps its place before a later call when one of its jobs ends', async (t) => {
   const { world, sessions } = await scene(t)
-  const queue = new Queue(sessions[0], '/jobs')
+  const queue = new PersistentQueue(sessions[0], '/jobs')
   const ends: (() => void)[] = []
   const run = (): Promise<void> => new Promise((resolve) => void ends.push(resolve))
   queue.consume(run, { concurrency: 2 }).catch(() => undefined)

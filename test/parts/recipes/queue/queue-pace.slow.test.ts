@@ -1,13 +1,13 @@
 // `consume` removes an item and locks the next one in one round trip.
 import test from 'ava'
 import { acl } from '../../../../lib/index.js'
-import { Queue } from '../../../../lib/recipes/index.js'
 import { codeOf, namesIn, scene } from '../support.js'
+import { PersistentQueue } from './item-kinds.js'
 
 test('an item costs one round trip, and begins only when the one before it is gone', async (t) => {
   const { world, sessions } = await scene(t)
   const zk = sessions.find((_, index) => index + 1 !== world.leader)!
-  const queue = new Queue(zk, '/queue')
+  const queue = new PersistentQueue(zk, '/queue')
   const items = Array.from({ length: 40 }, (_, index) => String(index))
   const putAt = world.now
   for (const item of items) await queue.put(item)
@@ -26,7 +26,7 @@ test('an item costs one round trip, and begins only when the one before it is go
 test('if an item cannot be removed, `consume` rejects, and the next item neither begins nor stays locked', async (t) => {
   const { world, sessions } = await scene(t)
   const [zk] = sessions
-  const queue = new Queue(zk, '/queue')
+  const queue = new PersistentQueue(zk, '/queue')
   for (const item of ['a', 'b']) await queue.put(item)
   await zk.setACL('/queue/items', acl.readOnly)
   const seen: string[] = []
@@ -40,7 +40,7 @@ for (const options of [{}, { attempts: 2 }]) {
   test(`an urgent item that a consumer puts without waiting comes next, with ${JSON.stringify(options)}`, async (t) => {
     const { world, sessions } = await scene(t)
     const [zk] = sessions
-    const queue = new Queue(zk, '/queue')
+    const queue = new PersistentQueue(zk, '/queue')
     for (const item of ['a', 'b', 'c']) await queue.put(item)
     const seen: string[] = []
     const consuming = queue.consume((data, { attempt }) => {
@@ -57,7 +57,7 @@ for (const options of [{}, { attempts: 2 }]) {
 
 test('an item that a consumer requeues without waiting keeps its position', async (t) => {
   const { world, sessions } = await scene(t)
-  const queue = new Queue(sessions[0], '/queue')
+  const queue = new PersistentQueue(sessions[0], '/queue')
   for (const item of ['a', 'b', 'c']) await queue.put(item)
   const first = await queue.takeLocked()
   const seen: string[] = []

@@ -1,14 +1,15 @@
 // `Queue` in a service: bursts, an object per request, expiries and the drain.
 import test from 'ava'
 import { REQUESTS_PER_SESSION_MAX } from '../../../../lib/core/base/limits.js'
-import { Queue } from '../../../../lib/recipes/index.js'
+import type { Queue } from '../../../../lib/recipes/index.js'
 import { ensemble } from '../../../virtual-time.js'
 import { codeOf, namesIn, scene, watchesOf } from '../support.js'
+import { PersistentQueue, queueOfKind } from './item-kinds.js'
 
 test('more puts than a session has capacity for are accepted, in the order of the calls', async (t) => {
   const world = await ensemble({ seed: 7, size: 1 })
   t.teardown(() => world.close())
-  const queue = new Queue(await world.join(1), '/mails')
+  const queue = new PersistentQueue(await world.join(1), '/mails')
   const length = REQUESTS_PER_SESSION_MAX + 100
   const paths = await Promise.all(Array.from({ length }, () => queue.put('')))
   t.true(paths.every((path, index) => Number(path.slice(-10)) === index))
@@ -23,11 +24,11 @@ test('puts keep their order and their bytes while the queue is being created', a
     const puts: Promise<string>[] = []
     for (let index = 0; index < 40; index += 1) {
       bytes[0] = index
-      puts.push(new Queue(one, path, { temporary }).put(bytes))
+      puts.push(queueOfKind(one, path, { temporary }).put(bytes))
       await world.advance(0.5)
     }
     await Promise.all(puts)
-    const taken = await Promise.all(puts.map(() => new Queue(one, path).take()))
+    const taken = await Promise.all(puts.map(() => new PersistentQueue(one, path).take()))
     t.deepEqual(Buffer.concat(taken), Buffer.from([...puts.keys()]))
   }
 })
@@ -36,20 +37,20 @@ test('objects of one queue share a watch, which ends some time after they were d
   const { world, sessions } = await scene(t)
   const [one] = sessions
   for (let request = 0; request < 5; request += 1) {
-    const queue = new Queue(one.namespace('/'), '/jobs')
+    const queue = new PersistentQueue(one.namespace('/'), '/jobs')
     await queue.put('a')
     await queue.take()
   }
-  const closed = new Queue(one, '/jobs')
-  const waiting = [closed.take(), new Queue(one, '/jobs').take()] as const
+  const closed = new PersistentQueue(one, '/jobs')
+  const waiting = [closed.take(), new PersistentQueue(one, '/jobs').take()] as const
   t.is(watchesOf(one), 1)
   closed.close()
   t.is(await codeOf(waiting[0]), 'SESSION_CLOSED')
   await world.advance(11_000)
-  await new Queue(one, '/jobs').put('b')
+  await new PersistentQueue(one, '/jobs').put('b')
   t.is(String(await waiting[1]), 'b')
-  await new Queue(one, '/jobs').put('c')
-  await new Queue(one, '/jobs').take()
+  await new PersistentQueue(one, '/jobs').put('c')
+  await new PersistentQueue(one, '/jobs').take()
   await world.advance(11_000)
   t.is(watchesOf(one), 0)
 })
@@ -57,7 +58,7 @@ test('objects of one queue share a watch, which ends some time after they were d
 test('items that await a retry have no watch, which the end of the session would have to serve', async (t) => {
   const { world, sessions } = await scene(t)
   const [one] = sessions
-  const queue = new Queue(one, '/jobs')
+  const queue = new PersistentQueue(one, '/jobs')
   await Promise.all(Array.from({ length: 10 }, () => queue.put('bad')))
   const options = { attempts: 2, retryDelay: 60_000 }
   queue.consume(() => Promise.reject(new Error('no')), options).catch(() => undefined)
@@ -70,7 +71,7 @@ test('with `resume` every call goes on in the next session, and a locked item st
   const world = await ensemble({ seed: 7, sessionTimeout: 4000 })
   t.teardown(() => world.close())
   const zk = await world.join(1, { resume: true })
-  const at = (path: string): Queue => new Queue(zk, path)
+  const at = (path: string): Queue => new PersistentQueue(zk, path)
   for (const item of ['dead', 'held']) await at('/old').put(item)
   await (await at('/old').takeLocked()).bury('no')
   const [letter] = await at('/old').deadLetters()
@@ -100,7 +101,7 @@ test('with `resume` a consumer may throw because it has lost its item', async (t
   const world = await ensemble({ seed: 7, sessionTimeout: 4000 })
   t.teardown(() => world.close())
   const zk = await world.join(1, { resume: true })
-  const queue = new Queue(zk, '/jobs')
+  const queue = new PersistentQueue(zk, '/jobs')
   await queue.put('a')
   let runs = 0
   const consuming = queue.consume(async (_, { signal }) => {
@@ -117,7 +118,7 @@ test('with `resume` a consumer may throw because it has lost its item', async (t
 test('with `resume` an aborted take rejects with its reason, also if its session has expired', async (t) => {
   const world = await ensemble({ seed: 7, sessionTimeout: 4000 })
   t.teardown(() => world.close())
-  const queue = new Queue(await world.join(1, { resume: true }), '/jobs')
+  const queue = new PersistentQueue(await world.join(1, { resume: true }), '/jobs')
   await queue.put('a')
   await world.partition([1])
   await world.advance(10_000)
@@ -134,22 +135,23 @@ test('a drain finishes the items in work and the puts, and takes no further item
   const { world, sessions } = await scene(t)
   const [one, two] = sessions
   const paths = ['/consumed', '/loop', '/locked']
-  for (const path of paths) for (const item of ['a', 'b']) await new Queue(one, path).put(item)
+  for (const path of paths)
+    for (const item of ['a', 'b']) await new PersistentQueue(one, path).put(item)
   const finished: string[] = []
   const work = async (name: string, ms: number): Promise<void> => {
     await world.advance(ms)
     await one.sync()
     finished.push(name)
   }
-  void new Queue(one, '/consumed').consume(() => work('consumed', 1000), { attempts: 1 })
+  void new PersistentQueue(one, '/consumed').consume(() => work('consumed', 1000), { attempts: 1 })
   const loop = async (): Promise<void> => {
-    for await (const _ of new Queue(one, '/loop')) await work('loop', 2000)
+    for await (const _ of new PersistentQueue(one, '/loop')) await work('loop', 2000)
   }
-  const ends = [codeOf(loop()), codeOf(new Queue(one, '/empty').take())]
-  const item = await new Queue(one, '/locked').takeLocked()
+  const ends = [codeOf(loop()), codeOf(new PersistentQueue(one, '/empty').take())]
+  const item = await new PersistentQueue(one, '/locked').takeLocked()
   void work('locked', 3000).then(() => item.bury('no'))
   await world.advance(100)
-  void new Queue(one, '/new').put('last')
+  void new PersistentQueue(one, '/new').put('last')
   t.true(await one.drain())
   t.deepEqual(finished, ['consumed', 'loop', 'locked'])
   t.deepEqual(await Promise.all(ends), ['SESSION_CLOSED', 'SESSION_CLOSED'])
@@ -160,7 +162,7 @@ test('a drain finishes the items in work and the puts, and takes no further item
 test('a drain waits for the body of a loop whose item was in flight', async (t) => {
   const { world, sessions } = await scene(t)
   const [one] = sessions
-  const queue = new Queue(one, '/jobs')
+  const queue = new PersistentQueue(one, '/jobs')
   await queue.put('a')
   const finished: string[] = []
   const loop = async (): Promise<void> => {
@@ -180,7 +182,7 @@ test('with `resume` a consumer that outlasts its session occupies only its own p
   const world = await ensemble({ seed: 7, sessionTimeout: 4000 })
   t.teardown(() => world.close())
   const zk = await world.join(1, { resume: true })
-  const queue = new Queue(zk, '/jobs')
+  const queue = new PersistentQueue(zk, '/jobs')
   await queue.put('slow')
   const abort = new AbortController()
   const begun: string[] = []

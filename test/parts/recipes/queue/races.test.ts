@@ -4,6 +4,7 @@ import { Queue } from '../../../../lib/recipes/index.js'
 import type { QueueItem } from '../../../../lib/recipes/index.js'
 import type { Coordinator } from '../../../../lib/index.js'
 import { simulated } from '../../client/simulated.js'
+import { queueOfKind } from './item-kinds.js'
 
 for (const kind of ['replica', 'client']) {
   test(`persistent and temporary puts of one ${kind} keep their order without await`, async (t) => {
@@ -13,7 +14,7 @@ for (const kind of ['replica', 'client']) {
       const path = `/${order}`
       const puts = []
       for (const [index, letter] of order.split('').entries()) {
-        const queue = new Queue(session, path, { temporary: letter.toLowerCase() === 't' })
+        const queue = queueOfKind(session, path, { temporary: letter.toLowerCase() === 't' })
         puts.push(queue.put(String(index), { key: 'k' }))
         // After a capital letter, one of the two folders is known.
         if (letter < 'a') await puts.at(-1)
@@ -87,7 +88,7 @@ test('cancel removes the delivery record of a process that has died on the item'
 test('a distant client takes a job beside urgent puts that cannot run', async (t) => {
   const { world, machine, client, other } = await simulated(t)
   machine.distanceMs = 50
-  const queue = new Queue(other, '/jobs', { temporary: true })
+  const queue = new Queue(other, '/jobs')
   await queue.put('head', { key: 'k', delay: 3_600_000 })
   const runs: string[] = []
   void new Queue(client, '/jobs').consume((data) => void runs.push(String(data)))

@@ -1,9 +1,10 @@
 // `requeue` with a delay, and with options that it cannot use.
 import test from 'ava'
-import { Queue, RateLimiter } from '../../../../lib/recipes/index.js'
+import { RateLimiter } from '../../../../lib/recipes/index.js'
 import type { RequeueOptions } from '../../../../lib/recipes/queue/dequeuing/requeue-options.js'
 import { simulated } from '../../client/simulated.js'
 import { namesIn, scene } from '../support.js'
+import { PersistentQueue, queueOfKind } from './item-kinds.js'
 
 for (const temporary of [false, true]) {
   for (const who of ['client', 'other'] as const) {
@@ -12,7 +13,7 @@ for (const temporary of [false, true]) {
       const found = await simulated(t)
       const { world } = found
       const [giver, consumer] = [found[who], found[who === 'client' ? 'other' : 'client']]
-      const queue = new Queue(giver, '/jobs', { temporary })
+      const queue = queueOfKind(giver, '/jobs', { temporary })
       await queue.put('first', { priority: 1 })
       await queue.put('second')
       const item = await queue.takeLocked()
@@ -20,7 +21,7 @@ for (const temporary of [false, true]) {
       await item.requeue({ delay: 5000 })
       t.false(item.held)
       await giver.close()
-      const next = new Queue(consumer, '/jobs')
+      const next = new PersistentQueue(consumer, '/jobs')
       t.is(String(await next.take()), 'second')
       const again = await next.takeLocked()
       t.is(String(again.data), 'first')
@@ -32,7 +33,7 @@ for (const temporary of [false, true]) {
 
 test('the process that has deferred an item promotes it, without any consumer', async (t) => {
   const { world, sessions } = await scene(t)
-  const queue = new Queue(sessions[0], '/jobs')
+  const queue = new PersistentQueue(sessions[0], '/jobs')
   await queue.put('job')
   const item = await queue.takeLocked()
   queue.close()
@@ -43,7 +44,7 @@ test('the process that has deferred an item promotes it, without any consumer', 
 
 test('a consumer paces each key by a limiter, and delivers each item once', async (t) => {
   const { world, sessions } = await scene(t)
-  const queue = new Queue(sessions[0], '/jobs')
+  const queue = new PersistentQueue(sessions[0], '/jobs')
   const limiter = new RateLimiter(sessions[0], '/limits', { limit: 1, interval: 3000 })
   for (const key of ['a', 'a', 'b', 'a']) await queue.put(key)
   const start = world.now
@@ -64,7 +65,7 @@ test('a consumer paces each key by a limiter, and delivers each item once', asyn
 
 test('a wrong option of requeue is refused, and the item stays held', async (t) => {
   const { sessions } = await scene(t)
-  const queue = new Queue(sessions[0], '/jobs')
+  const queue = new PersistentQueue(sessions[0], '/jobs')
   const path = await queue.put('job')
   const item = await queue.takeLocked()
   const rows: [unknown, RegExp][] = [
@@ -87,7 +88,7 @@ test('items with ids can be deferred below a full quota', async (t) => {
   const { world, sessions } = await scene(t)
   await sessions[0].create('/jobs', '')
   await sessions[0].setQuota('/jobs', { hardBytes: 100 })
-  const queue = new Queue(sessions[0], '/jobs')
+  const queue = new PersistentQueue(sessions[0], '/jobs')
   for (let at = 0; at < 10; at++) await queue.put('0123456789', { id: String(at) })
   let runs = 0
   void queue.consume((_, item) => (++runs <= 3 ? item.requeue({ delay: 1000 }) : undefined))

@@ -51,7 +51,7 @@ test('a scheduled time is missed if it precedes the worker, or is more than a mi
 test('a scheduled job has the options of its schedule and of its queue', async (t) => {
   const { world, zk, queue } = await oneVoter(t)
   const options = { priority: 7, key: 'k', attempts: 2, retryDelay: 300 }
-  await new Queue(zk, '/q', { temporary: true }).schedule('a', EVERY, 'data', options)
+  await new Queue(zk, '/q').schedule('a', EVERY, 'data', options)
   const { nextAt } = (await queue.schedules())[0]!
   const id = `a@${nextAt.toISOString()}`
   const stop = work(queue, fail)

@@ -28,7 +28,7 @@ export function inBoth(
     test(`${title} (${kind})`, async (t) => {
       const { world, client, other: zk } = await simulated(t, { size })
       const [one, two] = kind === 'client' ? [client, zk] : [zk, client]
-      const queue = new Queue<Coordinator>(one, '/jobs', { temporary: true })
+      const queue = new Queue<Coordinator>(one, '/jobs')
       await run(t, { world, zk, queue, worker: new Queue<Coordinator>(two, '/jobs') })
     })
   }

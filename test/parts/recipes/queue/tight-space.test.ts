@@ -2,7 +2,6 @@
 import test from 'ava'
 import { op } from '../../../../lib/index.js'
 import type { Coordinator } from '../../../../lib/index.js'
-import { Queue } from '../../../../lib/recipes/index.js'
 import { knownIndex } from '../../../../lib/recipes/queue/index/queue-index.js'
 import { checkCapacity, countPut } from '../../../../lib/recipes/queue/producing/capacity.js'
 import { warningsLike } from '../../../support.js'
@@ -19,6 +18,7 @@ import {
   work,
 } from './small-state.js'
 import { valuesIn } from './support.js'
+import { PersistentQueue } from './item-kinds.js'
 
 const code = 'QUOTA_EXCEEDED'
 
@@ -80,7 +80,7 @@ test('a full state still takes dead letters, with short errors, and puts them ba
     (await queue.deadLetters()).map(({ error }) => error.length),
     [700, 300, 1],
   )
-  await t.throwsAsync(new Queue(zk, '/other').put(''), { code })
+  await t.throwsAsync(new PersistentQueue(zk, '/other').put(''), { code })
   t.is(await queue.retryAll(), 3)
   t.deepEqual(await valuesIn(queue, 'waiting'), ['a', 'b', 'c'])
 })
@@ -207,7 +207,7 @@ test("a client's queue is full when its index exceeds four fifths of the heap", 
   const { world, queue } = await oneVoter(t)
   const client = await clientOf(world)
   await queue.put('', { id: 'a' })
-  work(new Queue(client, '/q'), fail, { attempts: 2 })
+  work(new PersistentQueue(client, '/q'), fail, { attempts: 2 })
   await world.advance(300)
   const index = knownIndex(client.current, '/q')!
   const { heapBytes } = index

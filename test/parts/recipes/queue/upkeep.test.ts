@@ -1,7 +1,6 @@
 // What a queue's sessions watch, register, measure and clean up besides running jobs.
 import test from 'ava'
 import { op } from '../../../../lib/index.js'
-import { Queue } from '../../../../lib/recipes/index.js'
 import { JobThrottle } from '../../../../lib/recipes/queue/consuming/job-throttle.js'
 import { fetchOldestAgeMs } from '../../../../lib/recipes/queue/index/item-scan.js'
 import { estimateSkewMs } from '../../../../lib/recipes/queue/index/leader-clock.js'
@@ -18,6 +17,7 @@ import {
   pretendZooKeeper,
   work,
 } from './small-state.js'
+import { PersistentQueue } from './item-kinds.js'
 
 test('a session registers its greatest retry delay exactly while a job has failed', async (t) => {
   const { world, zk, queue } = await oneVoter(t)
@@ -74,7 +74,7 @@ test('a queue at the root takes only the items that are in their own folders', a
   const { world, zk, queue } = await oneVoter(t, '/')
   for (const [at, session] of [zk, await clientOf(world)].entries()) {
     await queue.pause()
-    const taking = new Queue<typeof session>(session, '/').take()
+    const taking = new PersistentQueue<typeof session>(session, '/').take()
     await world.advance(100)
     for (const stem of [
       'items/item-1-1.',
@@ -312,6 +312,6 @@ test('a repeated sequence number makes puts temporary, but only at Apache ZooKee
   await t.throwsAsync(queue.put(''), { code: 'NODE_EXISTS' })
   pretendZooKeeper(zk)
   for (const text of 'ab') t.regex(await queue.put(text), /^\/q\/temporary\//)
-  const other = new Queue(zk, '/other')
+  const other = new PersistentQueue(zk, '/other')
   for (const text of 'ab') t.regex(await other.put(text), /^\/other\/items\//)
 })

@@ -14,12 +14,12 @@ async function running(t: ExecutionContext, prepare?: (zk: Session) => Promise<u
   const { world, sessions } = await scene(t)
   const zk = sessions.find(({ replica }) => replica.status().role === 'leading')!
   const worker = sessions.find((one) => one !== zk)!
-  const queue = new Queue(zk, '/jobs', { temporary: true })
+  const queue = new Queue(zk, '/jobs')
   await Promise.all([queue.put('a'), queue.put('b')])
   await prepare?.(zk)
   await worker.sync()
   const tokens: number[] = []
-  new Queue(worker, '/jobs', { temporary: true })
+  new Queue(worker, '/jobs')
     .consume((_, { token }) => new Promise(() => tokens.push(token)), {
       attempts: 1,
       concurrency: 2,

@@ -4,7 +4,7 @@ import { CallerContext } from '../../../../lib/app/api/caller-context.js'
 import { Deferred } from '../../../../lib/app/api/deferred.js'
 import type { Op } from '../../../../lib/app/api/op.js'
 import type { Coordinator } from '../../../../lib/index.js'
-import { Queue } from '../../../../lib/recipes/index.js'
+import type { Queue } from '../../../../lib/recipes/index.js'
 import { Admission, RunningItems } from '../../../../lib/recipes/queue/consuming/admission.js'
 import { ConsumeLoop } from '../../../../lib/recipes/queue/consuming/consume-loop.js'
 import { LateResults } from '../../../../lib/recipes/queue/consuming/late-results.js'
@@ -12,6 +12,7 @@ import { checkConsume } from '../../../../lib/recipes/queue/queue-options.js'
 import { failure, outcomeOf, tick } from '../scripted-session.js'
 import { oneVoter, permit, work } from './small-state.js'
 import { ScriptedQueue } from './scripted-queue.js'
+import { PersistentQueue } from './item-kinds.js'
 
 /** Calls `listener` before each write of a worker, with the locks that the write asks for. */
 function beforeWrites({ access }: Coordinator, listener: (locks: string[]) => void): void {
@@ -29,7 +30,10 @@ function beforeWrites({ access }: Coordinator, listener: (locks: string[]) => vo
 }
 
 async function filled(zk: Coordinator, count: number): Promise<[Queue<Coordinator>, ...string[]]> {
-  const queue = new Queue<Coordinator>(zk, await zk.create('/q', '', { sequential: true }))
+  const queue = new PersistentQueue<Coordinator>(
+    zk,
+    await zk.create('/q', '', { sequential: true }),
+  )
   for (const folder of ['locks', 'begun']) await zk.create(`${queue.path}/${folder}`)
   const puts = Array.from({ length: count }, (_, at) => queue.put(`${at}`))
   return [queue, ...(await Promise.all(puts))]
@@ -192,7 +196,7 @@ test('consume ends with its session while it waits for the rate', async (t) => {
   const session = await zk.replica.openSession()
   for (const name of ['first', 'second']) await queue.put(name)
   const rate = { limit: 1, interval: 600_000 }
-  const working = new Queue(session, '/q').consume(() => undefined, { rate })
+  const working = new PersistentQueue(session, '/q').consume(() => undefined, { rate })
   const ended = t.throwsAsync(working, { code: 'SESSION_CLOSED' })
   await world.advance(1000)
   const closedAt = world.now
