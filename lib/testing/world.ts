@@ -50,7 +50,7 @@ export interface WorldOptions {
   readonly viewsPerProcess: number
   /**
    * True if the application reads nothing before its replica first has a leader, as in `join`
-   * without `readOnly`.
+   * without `readWithoutLeader`.
    */
   readonly areViewsWaiting: boolean
   /** True if the voters can change. Observers then link to each other too. */

@@ -27,7 +27,7 @@ export interface RequestContext<Id extends AnySessionId = SessionId> {
   readonly path: string | undefined
   /**
    * Id of the session; 0 if the request is made before the session is committed, which only
-   * `readOnly` allows.
+   * `readWithoutLeader` allows.
    */
   readonly session: Id
   /**

@@ -100,7 +100,7 @@ export function checkSameVersion(value: unknown): void {
  * - `OVERLOADED` beyond 16,384 pending requests or waiting reads of the session, or 64 MiB of
  *   pending requests of the thread. {@link Coordinator.patient} waits instead.
  * - `CONNECTION_LOSS` for an asynchronous read without a leader, unless the session has the option
- *   `readOnly` or `resume`.
+ *   `readWithoutLeader` or `resume`.
  * - `OUTCOME_UNKNOWN` for a write that may or may not have been applied: after an abort, `close` or
  *   a failure of the replica, if the session expired and the replica caught up by a snapshot, or if
  *   a client lost its connection.
@@ -688,7 +688,7 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
    * option `watch` sets a watch in both cases, so it can wait for the creation of a znode.
    *
    * @throws ZooKeeperError `NO_AUTH` if the znode exists and the READ permission is missing;
-   *   `CONNECTION_LOSS` without a leader, unless the session has the option `readOnly` or `resume`.
+   *   `CONNECTION_LOSS` without a leader, unless the session has the option `readWithoutLeader` or `resume`.
    */
   abstract exists(path: string, options?: ReadOptions): Promise<Stat<Id> | null>
 
@@ -703,7 +703,7 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
    *
    * @throws ZooKeeperError `NO_NODE`; `NO_AUTH` without READ permission; `BAD_DATA` if the data is
    *   not valid in that encoding; `CONNECTION_LOSS` without a leader, unless the session has the
-   *   option `readOnly` or `resume`.
+   *   option `readWithoutLeader` or `resume`.
    * @example
    * ```ts
    * import { join } from 'vivarium'
@@ -730,7 +730,7 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
    * `watch` sets a one-time watch on the list if the read succeeds.
    *
    * @throws ZooKeeperError `NO_NODE`; `NO_AUTH` without READ permission; `CONNECTION_LOSS` without
-   *   a leader, unless the session has the option `readOnly` or `resume`.
+   *   a leader, unless the session has the option `readWithoutLeader` or `resume`.
    */
   abstract getChildren(
     path: string,

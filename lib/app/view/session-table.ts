@@ -35,7 +35,7 @@ export class ViewSessions {
   }
 
   /**
-   * The sessions that may be reading. With `readOnly`, the application reads before its session is
+   * The sessions that may be reading. With `readWithoutLeader`, the application reads before its session is
    * committed.
    */
   readers(): ViewSession[] {

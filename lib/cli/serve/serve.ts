@@ -74,12 +74,12 @@ async function run(
 ): Promise<ExitCode> {
   // The import is awaited later, so the gateway's module loads while the replica reads its files.
   const loading = import('../../gateway/index.js')
-  // With `readOnly`, `join` resolves when the files are read. The gateway is then open while the
+  // With `readWithoutLeader`, `join` resolves when the files are read. The gateway is then open while the
   // replica waits for the other members.
   const options = {
     ...plan.join,
     ...archiveOptionsIn(process.env),
-    readOnly: true,
+    readWithoutLeader: true,
     signal: interruption.signal,
   }
   const session = await joinWith(options, plan.internals)

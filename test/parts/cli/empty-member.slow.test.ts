@@ -18,7 +18,7 @@ test('an empty member is neither backed up nor exported, whether it runs or not'
 
   for (const options of [listed(root, 1), { dir: pathOf(root, 'shared'), size: 3 }]) {
     const { dir } = options
-    const empty = await join({ ...options, readOnly: true })
+    const empty = await join({ ...options, readWithoutLeader: true })
     t.teardown(() => empty.close({ timeout: 0 }))
     for (const isStopped of [false, true]) {
       if (isStopped) await empty.close({ timeout: 0 })

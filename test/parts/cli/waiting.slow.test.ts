@@ -50,7 +50,7 @@ test('the status shows a silent replica beside those that answer', async (t) => 
 
 test('a command that must write gives up if the directory has no leader', async (t) => {
   const dir = temporaryDirectory(t)
-  const zk = await join({ dir, size: 3, readOnly: true })
+  const zk = await join({ dir, size: 3, readWithoutLeader: true })
   t.teardown(() => zk.close({ timeout: 0 }))
   const { code, stderr } = await vivarium(['member', 'size', '1', '--dir', dir, ...NOTED])
   t.is(code, 3)

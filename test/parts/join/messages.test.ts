@@ -30,7 +30,7 @@ test('each wrong option of join has a message that names it and what is expected
     [{ dir: '' }, `option 'dir' must be a path, not ""`],
     [{ dir: '\0' }, `option 'dir' must be a path, not "\\u0000"`],
     [{ dir: 1 }, "option 'dir' must be a path, not 1"],
-    ...['insecure', 'observer', 'strictAddresses', 'autoRestore', 'resume', 'readOnly'].map(
+    ...['insecure', 'observer', 'strictAddresses', 'autoRestore', 'resume', 'readWithoutLeader'].map(
       (name): [object, string] => [{ [name]: 1 }, `option '${name}' must be a boolean, not 1`],
     ),
     ...['advertise', 'name', 'zone', 'founders'].map((name): [object, string] => [
@@ -143,7 +143,8 @@ test('a flag of join is on only if it is true, and the session timeout follows t
       strictAddresses: is,
       autoRestore: is,
     })
-    const checked = checkJoinOptions({ dir: 'd', archive: 'a', observer: value, ...flags(value) })
+    const { readOnly, ...given } = flags(value)
+    const checked = checkJoinOptions({ dir: 'd', archive: 'a', observer: value, ...given, readWithoutLeader: readOnly })
     t.like(checked, {
       ...flags(value === true),
       sessionTimeoutMs: 10_000,

@@ -197,7 +197,7 @@ test('a copy of a directory takes no part while its original runs', async (t) =>
   service.listed = []
   const original = await service.start('a')
   const warning = warned(t, new RegExp(`has the same id as this one \\(${idOf(original)}\\)`))
-  const copy = await service.join(await service.options('copy', { readOnly: true }))
+  const copy = await service.join(await service.options('copy', { readWithoutLeader: true }))
   await warning()
   await original.create('/later', '')
   t.false(copy.replica.status().established)
@@ -210,10 +210,10 @@ test('a copy also takes no part if its first process restarts beside a worker', 
   service.listed = []
   const original = await service.start('a')
   const options = { ...(await service.options('copy')), discover: service.listed }
-  const first = await Remote.join(t, { ...options, readOnly: true })
+  const first = await Remote.join(t, { ...options, readWithoutLeader: true })
   await Remote.join(t, options)
   await first.kill()
-  const again = await service.join({ ...options, readOnly: true })
+  const again = await service.join({ ...options, readWithoutLeader: true })
   t.is(idOf(again), idOf(original))
   await eventually('the copy names its twin', () => {
     return /has the same id/.test(again.replica.status().waitingFor ?? '')

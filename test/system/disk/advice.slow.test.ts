@@ -164,7 +164,7 @@ test('a running survivor warns that its majority is lost, and is recovered', asy
     [2, 3].map((id) => {
       const options = ground.optionsOf(id, [1, 2, 3])
       rmSync(options.dir, { recursive: true })
-      return open(t, { ...options, readOnly: true })
+      return open(t, { ...options, readWithoutLeader: true })
     }),
   )
   const found = (): string[] =>

@@ -121,7 +121,7 @@ test('a majority that lost its data forms no ensemble, and the remaining member 
     for (const suffix of ['.db', '.db-wal']) rmSync(join(dir, id + suffix), { force: true })
   }
   const back = [1, 2, 3].map(() => Remote.start(t))
-  const joining = back.map((remote) => remote.join({ dir, size: 3, readOnly: true }))
+  const joining = back.map((remote) => remote.join({ dir, size: 3, readWithoutLeader: true }))
   await Promise.all(joining)
   await pause(3000)
   for (const remote of back) {

@@ -137,7 +137,7 @@ test('an only listed member without its database starts from a backup, or empty 
 
 test('an unfinished first start may be moved aside, but a directory with data is not told so', async (t) => {
   const dir = newDirectory(t)
-  await (await Remote.join(t, { dir, size: 3, readOnly: true })).kill()
+  await (await Remote.join(t, { dir, size: 3, readWithoutLeader: true })).kill()
   await t.throwsAsync(hasOrder({ dir }), { code: 'FOREIGN_REPLICA', message: /has no data.*aside/ })
   renameSync(dir, `${dir}.aside`)
   await order({ dir })
@@ -147,7 +147,7 @@ test('an unfinished first start may be moved aside, but a directory with data is
 test('an observer that was killed before any voter ran does not prevent the first start', async (t) => {
   const dir = newDirectory(t)
   const observer = Remote.start(t)
-  await observer.join({ dir, readOnly: true }, { isVisitor: true })
+  await observer.join({ dir, readWithoutLeader: true }, { isVisitor: true })
   await observer.kill()
   await t.notThrowsAsync(order({ dir }))
 })

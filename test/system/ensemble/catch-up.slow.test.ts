@@ -114,13 +114,13 @@ test('after a stopped leader continues under a new leader, no resolved write is 
   t.deepEqual((await leader.call('settled')).rejected, 0)
 })
 
-test('a join with readOnly resolves with the whole decided log applied, however long it is', async (t) => {
+test('a join with readWithoutLeader resolves with the whole decided log applied, however long it is', async (t) => {
   const dir = temporaryDirectory(t)
   const writer = await join({ dir })
   const data = 'x'.repeat(200)
   await Promise.all(Array.from({ length: 5000 }, (_, name) => writer.create(`/${name}`, data)))
   await writer.close()
-  const reader = await join({ dir, readOnly: true })
+  const reader = await join({ dir, readWithoutLeader: true })
   t.teardown(() => reader.close())
   t.truthy(reader.existsSync('/4999'))
 })

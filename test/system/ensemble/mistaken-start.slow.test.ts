@@ -46,7 +46,7 @@ test('a refused start neither deletes the size of a directory nor records a wron
 
 test('an observer with an empty database and a wrong size does not record that size', async (t) => {
   const dir = temporaryDirectory(t)
-  const observer = { dir, observer: true, readOnly: true }
+  const observer = { dir, observer: true, readWithoutLeader: true }
   await (await join({ ...observer, size: 3 })).close({ timeout: 0 })
   const remotes = await Promise.all([1, 2, 3].map(() => Remote.join(t, { dir, size: 3 })))
   await Promise.all(remotes.map((remote) => remote.kill()))
@@ -90,7 +90,7 @@ test('a listed member that finds no leader leaves the directory shared', async (
   const dir = temporaryDirectory(t)
   await joinAndClose({ dir })
   const peers = { 8: `unix:${dir}/a.sock`, 9: `unix:${dir}/b.sock` }
-  const zk = await join({ dir, id: 9, listen: peers[9], peers, readOnly: true })
+  const zk = await join({ dir, id: 9, listen: peers[9], peers, readWithoutLeader: true })
   await zk.close({ timeout: 0 })
   t.is(sizeOf(dir), 1)
 })
@@ -99,7 +99,7 @@ test('the empty database of a start with a wrong id blocks no process of a share
   const dir = temporaryDirectory(t)
   await joinAndClose({ dir })
   const peers = { 1: `unix:${dir}/a.sock`, 2: `unix:${dir}/b.sock` }
-  await (await join({ dir, id: 2, listen: peers[2], peers, readOnly: true })).close({ timeout: 0 })
+  await (await join({ dir, id: 2, listen: peers[2], peers, readWithoutLeader: true })).close({ timeout: 0 })
   await Remote.join(t, { dir })
   await t.notThrowsAsync(joinAndClose({ dir }))
 })
@@ -108,7 +108,7 @@ test('a first start with a wrong list is corrected by its advice', async (t) => 
   const base = temporaryDirectory(t)
   const first = listed(base, 1)
   const peers = { 1: addressIn(base, 1), 2: addressIn(base, 2) }
-  await (await join({ ...first, peers, readOnly: true })).close({ timeout: 0 })
+  await (await join({ ...first, peers, readWithoutLeader: true })).close({ timeout: 0 })
   const message = /shows neither a log nor a snapshot on any member, move the directory aside/
   await t.throwsAsync(joinAndClose(first), { code: 'FOREIGN_REPLICA', message })
   renameSync(first.dir, `${first.dir}.aside`)

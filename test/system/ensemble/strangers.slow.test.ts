@@ -140,12 +140,12 @@ for (const [what, change, reason] of MISFITS) {
     const two = await Promise.all(
       [1, 2].map(async (id) => {
         const remote = Remote.start(t)
-        await remote.join({ ...listed(dir, id), secret: 'right', readOnly: true })
+        await remote.join({ ...listed(dir, id), secret: 'right', readWithoutLeader: true })
         return remote
       }),
     )
     const misfit = Remote.start(t)
-    await misfit.join({ ...change({ ...listed(dir, 3), secret: 'right' }), readOnly: true })
+    await misfit.join({ ...change({ ...listed(dir, 3), secret: 'right' }), readWithoutLeader: true })
     await eventually('it says why it waits', async () => {
       return reason.test((await misfit.call('status')).waitingFor ?? '')
     })

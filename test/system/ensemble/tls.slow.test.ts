@@ -39,7 +39,7 @@ async function ensemble(
       peers,
       tls,
     }
-    const session = await join({ ...listed, readOnly: true })
+    const session = await join({ ...listed, readWithoutLeader: true })
     t.teardown(() => session.close())
     return session
   }

@@ -8,6 +8,6 @@ import { isLocked } from '../../../lib/shell/storage/slot-lock.js'
 const dir = process.argv[2]!
 while (isLocked(joinPath(dir, '1.lock')) || (await isAnswered(`unix:${joinPath(dir, '1.sock')}`)))
   await delay(10)
-const zk = await join({ dir, size: 1, readOnly: true })
+const zk = await join({ dir, size: 1, readWithoutLeader: true })
 console.log(zk.replica.status().id)
 process.exit(0)

@@ -107,9 +107,9 @@ test('a join with other options is refused while the first waits, but not after 
   const dir = temporaryDirectory(t)
   const stop = new AbortController()
   const first = t.throwsAsync(join({ dir, size: 3, secret: 'old', signal: stop.signal }))
-  await t.throwsAsync(join({ dir, size: 3, readOnly: true }), { code: 'SLOT_TAKEN' })
+  await t.throwsAsync(join({ dir, size: 3, readWithoutLeader: true }), { code: 'SLOT_TAKEN' })
   stop.abort(new Error('stopped'))
-  await joined(t, { dir, size: 3, readOnly: true })
+  await joined(t, { dir, size: 3, readWithoutLeader: true })
   await first
 })
 

@@ -76,14 +76,14 @@ test('until the quorum returns, a session is suspended, serves reads from memory
   t.deepEqual((await statesOf(leader)).slice(0, 3), ['connected', 'suspended', 'connected'])
 })
 
-test('without a leader a join with readOnly answers from the disk, and its session is committed later', async (t) => {
+test('without a leader a join with readWithoutLeader answers from the disk, and its session is committed later', async (t) => {
   const dir = temporaryDirectory(t)
   const remotes = await threeListed(t, dir)
   await remotes[0]!.call('create', '/a', 'kept')
   await agreed(remotes)
   await Promise.all(remotes.map((remote) => remote.close()))
   const alone = Remote.start(t)
-  await alone.join({ ...listed(dir, 1), readOnly: true })
+  await alone.join({ ...listed(dir, 1), readWithoutLeader: true })
   t.is((await alone.call('states'))[0]?.state, 'suspended')
   t.is((await alone.call('status')).leader, undefined)
   // Nothing on the disk says that the end of its log was committed.

@@ -59,7 +59,7 @@ test('a stopped voter is named by members and by a process that joins, once for 
 test('a process that was paused itself accuses no other one', async (t) => {
   t.timeout(HANG_MS)
   // Two of three voters never elect a leader, so each watches the other one all the time.
-  const options = { dir: temporaryDirectory(t), size: 3, readOnly: true }
+  const options = { dir: temporaryDirectory(t), size: 3, readWithoutLeader: true }
   const [paused, other] = await Promise.all([Remote.join(t, options), Remote.join(t, options)])
   await pause(1000)
   paused.stop()

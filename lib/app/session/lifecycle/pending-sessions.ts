@@ -148,7 +148,7 @@ export class PendingSessions {
 
   /**
    * Resolves the application's `openSession` calls without waiting for the commit, as
-   * `join({ readOnly })` allows.
+   * `join({ readWithoutLeader })` allows.
    */
   answerAll(): void {
     for (const { caller, password, attach } of this.#sessions.values()) {
