@@ -16,6 +16,7 @@
  */
 import { OPEN_ACL } from '../../core/protocol/acl.js'
 import { joinPath } from '../../core/protocol/path.js'
+import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { warn } from '../../app/api/warning.js'
 import type { Clock } from '../../app/session/lifecycle/port.js'
 import { REWRITE_DATA } from '../../shell/jute/large-messages.js'
@@ -109,14 +110,21 @@ export class Receipts {
    * Returns a free receipt, or begins to create more. Call it only while the link is connected.
    *
    * @param path The first path of the write.
-   * @returns `later` if one will become free; `none` if the session may create none.
+   * @returns `later` if one will become free; an error if ACLs forbid receipts in all
+   *   places; `none` if the session can create none for another reason, such as a full quota, under
+   *   which it must still be able to delete znodes.
    */
-  take(path: string): Receipt | 'later' | 'none' {
+  take(path: string): Receipt | Error | 'later' | 'none' {
     const free = this.#free.pop()
     if (free !== undefined) return free
     if (this.#count < RECEIPTS_MAX) this.#wanted ??= this.#plan(path)
     if (this.#wanted?.isAsked === false) this.#create(this.#wanted)
     if (this.#wanted !== undefined || this.#count > 0) return 'later'
+    const parents = this.#parentsFor(path)
+    if (parents.every((parent) => this.#refusals.get(parent) === WIRE_ERROR.NO_AUTH)) {
+      const message = `a write of a recipe or of zk.patient needs the permission to create an ephemeral receipt in ${parents.join(' or ')}, which ACLs deny`
+      return new ZooKeeperError('NO_AUTH', message, { path: path.slice(this.#chroot.length) || '/' })
+    }
     this.#warn()
     return 'none'
   }

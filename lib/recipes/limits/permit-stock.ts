@@ -7,7 +7,6 @@
  * the latest moment at which a caller can have got one. The next write returns the unused permits.
  */
 import { handled } from '../../app/api/deferred.js'
-import { warn } from '../../app/api/warning.js'
 import { codeOf } from '../../core/base/kind.js'
 import { parentOf } from '../../core/protocol/path.js'
 import type { Clock } from '../../app/session/lifecycle/port.js'
@@ -49,17 +48,7 @@ const CONFLICTS: readonly unknown[] = ['BAD_VERSION', 'NODE_EXISTS', 'NO_NODE', 
 /** What the servers of one origin have refused to its rate limiters. */
 class LimiterRefusals {
   isTtlRefused = false
-  /**
-   * When an ACL last refused the write of a permit log, by the monotonic clock. The key is
-   * `session.jobs`, which stays the same after an expiry.
-   */
-  readonly logRefusedAt = new WeakMap<object, number>()
 }
-
-/**
- * After this time a session tries the log again, because an operator may have corrected the ACL.
- */
-const LOG_RETRY_MS = 60_000
 
 /** The state of the limiter at one moment. */
 export interface PermitState extends Counted {
@@ -204,19 +193,17 @@ export class PermitStock {
     const holdMs = this.#holdMs(count > calls)
     const earlier = state.batches.filter((one) => one.count > 0).map((one) => this.#shortened(one))
     const sentAt = this.#clock.mono()
-    const { isTtlRefused, logRefusedAt } = this.#refusals
-    const hasTtl = !isTtlRefused
-    const hasLog = sentAt - (logRefusedAt.get(session.jobs) ?? -Infinity) > LOG_RETRY_MS
-    const next = { earlier, holdMs, count, unused: this.unused, hasTtl, hasLog }
+    const hasTtl = !this.#refusals.isTtlRefused
+    const next = { earlier, holdMs, count, unused: this.unused, hasTtl }
     const written = await this.#write(session, state.stored, next)
-    const stat = (hasLog ? written?.log : written?.main)?.stat
+    const stat = written?.log?.stat
     if (stat === undefined) return undefined
     this.#timing.onResponse(stat, sentAt)
-    if (!hasTtl && hasLog) sweepFor(session, ttlOf(this.#rate, state.stored, next))
+    if (!hasTtl) sweepFor(session, ttlOf(this.#rate, state.stored, next))
     if (calls === 0) this.#streak = (this.#ownBatch?.count ?? 0) - this.unused
     // If the log was deleted and created again, the write may have overwritten the new log without
     // counting its permits. The batch must not be used then.
-    const read = hasLog ? state.stored.log?.stat : state.stored.stat
+    const read = state.stored.log?.stat
     const isSameLog = stat.version === 0 || stat.czxid === read?.czxid
     const ownBatch = { zxid: stat.mzxid, sentAt, holdMs, count, unused: count, usedAt: sentAt }
     this.#ownBatch = isSameLog ? ownBatch : undefined
@@ -226,7 +213,7 @@ export class PermitStock {
         : 'the response came too late to use them'
       log.debug('%s: has reserved %d of %d free permits; %s', this.#rate.path, count, free, use)
     }
-    return { main: written?.main, log: written?.log ?? state.found.log }
+    return { main: written?.main, log: written?.log }
   }
 
   /** Returns `undefined` after a conflict. */
@@ -237,15 +224,12 @@ export class PermitStock {
   ): Promise<RawZnodes | undefined> {
     const ops = opsToReserve(this.#rate, this.#paths, stored, next, this.#clock.wall())
     const whole = session.whole
-    const onRefusal = (error: unknown): void => {
-      if (codeOf(error) !== 'NO_AUTH') throw error
-      const { logRefusedAt } = this.#refusals
-      if (!logRefusedAt.has(session.jobs)) warn(noLogWarning(this.#rate.path))
-      logRefusedAt.set(session.jobs, this.#clock.mono())
+    const onRefusal = (error: unknown): never => {
+      throw codeOf(error) === 'NO_AUTH' ? logRefusal(this.#rate.path) : error
     }
     const createParents = (): Promise<unknown>[] => [
       ...(stored.stat ? [] : createParent(session, parentOf(this.#rate.path))),
-      ...(next.hasLog ? createParent(whole, PERMIT_LOGS) : []).map((made) =>
+      ...createParent(whole, PERMIT_LOGS).map((made) =>
         handled(made.catch(onRefusal)),
       ),
     ]
@@ -300,9 +284,7 @@ export class PermitStock {
   }
 }
 
-function noLogWarning(path: string): string {
-  return (
-    `an ACL keeps the rate limiter ${path} from writing below ${PERMIT_LOGS}. So it counts in fixed intervals, ` +
-    `and can allow twice its limit around the end of one. Let this process create and delete znodes in ${PERMIT_LOGS}`
-  )
+function logRefusal(path: string): Error {
+  const message = `the rate limiter ${path} needs the permission to create and delete znodes in ${PERMIT_LOGS}, which an ACL denies`
+  return new ZooKeeperError('NO_AUTH', message, { path })
 }

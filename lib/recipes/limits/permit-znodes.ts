@@ -10,8 +10,7 @@
  *   `at + holdMs + intervalMs`, one interval after its hold has ended (permit-window.ts).
  *
  * The log is not a child or a sibling of the main znode, because programs list their limiters, and
- * reset one by deleting or emptying its znode. A reset voids the batches of the log. A session that
- * may not write the log uses only the main znode, and so counts in fixed intervals.
+ * reset one by deleting or emptying its znode. A reset voids the batches of the log.
  *
  * The leader deletes both znodes when their TTL is over. On a server without TTLs, the clients do
  * that (permit-sweep.ts). A third, ephemeral znode exists only while a starving process asks for
@@ -144,8 +143,6 @@ export interface NewBatch {
   readonly unused: number
   /** False if the server refuses znodes with a time to live. */
   readonly hasTtl: boolean
-  /** False if an ACL forbids the write of the log. */
-  readonly hasLog: boolean
 }
 
 export function pathsOf({ scope }: Coordinator, { path }: LimiterConfig): Paths {
@@ -229,7 +226,6 @@ export function opsToReserve(
   const createMain = op.create(paths.main, text, hasTtl ? { ttl: ttl + 1 } : {})
   const createLog = op.create(paths.log, data, hasTtl ? { ttl } : {})
   const main = stat === undefined ? [createMain] : compareAndSet(paths.main, text, stat)
-  if (!next.hasLog) return main
   if (log === undefined) return [...main, createLog]
   if (keptLog !== undefined) return [...main, ...compareAndSet(paths.log, data, log.stat)]
   const isReplaceable = log.isMade && stat?.numChildren === 0 && stat.aversion === 0

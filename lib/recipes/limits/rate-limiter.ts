@@ -163,9 +163,7 @@ export class RateLimiter {
    * process get permits in order, and processes compete fairly. If the session expires, the calls
    * continue in the next one.
    *
-   * If an ACL keeps the session from writing below `/zookeeper/permits`, the limiter warns and
-   * counts in fixed intervals. Twice the limit can then pass around the end of an interval.
-   *
+   * @throws ZooKeeperError `NO_AUTH` if an ACL forbids writes below `/zookeeper/permits`.
    * @throws `signal.reason` if the signal is aborted, or a `TimeoutError` after `timeout`.
    */
   acquire(options?: TimeoutOptions): Promise<void> {

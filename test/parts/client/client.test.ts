@@ -136,6 +136,17 @@ test('receipts need no rights at the root, and the application does not see them
   t.deepEqual((await client.getChildren('/app')).children, ['a'])
 })
 
+test('a write that needs a receipt is refused if ACLs forbid receipts everywhere', async (t) => {
+  const { client, other } = await simulated(t)
+  await other.create('/app', 'old')
+  for (const path of ['/zookeeper', '/']) await other.setACL(path, READ_ONLY)
+  await t.throwsAsync(client.patient.setData('/app', 'new'), {
+    code: 'NO_AUTH',
+    message: /receipt in \/zookeeper or \/,/,
+  })
+  t.is((await client.setData('/app', 'plain')).version, 1)
+})
+
 test('receipts move into the chroot if /zookeeper is closed', async (t) => {
   const scene = await simulated(t, { chroot: '/app' })
   const { client, other } = scene

@@ -73,14 +73,9 @@ test('receipts are tried in /zookeeper, the root and the top of a deep path, and
       ({ operations }) => operations[0]!.path.replace(/\/vivarium-receipt-1a-\d+$/, '') || '/',
     )
     t.deepEqual(tried, [...parents])
-    t.true(
-      warnings.length === 1 &&
-        warnings[0]!.startsWith(
-          'this client may create no ephemeral receipts in /zookeeper (NO_AUTH)',
-        ),
-    )
+    t.deepEqual(warnings, [])
     clock.advance(10_000)
-    t.is(receipts.take(path), 'none')
+    t.like(receipts.take(path), { code: 'NO_AUTH', path: path.slice(chroot.length) })
     t.is(link.sent.length, parents.length)
     clock.advance(1)
     receipts.take(path)

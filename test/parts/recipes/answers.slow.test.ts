@@ -618,20 +618,16 @@ test.serial("a validator's text reaches the terminal as text", async (t) => {
   })
 })
 
-test('a limiter keeps its limit in fixed intervals if it may not write below /zookeeper', async (t) => {
-  const { world, sessions } = await scene(t)
-  await sessions[0].setACL('/zookeeper', OWNERS)
-  const limiters = sessions.map(
-    (zk) => new RateLimiter(zk, '/app/limit', { limit: 5, interval: 1000 }),
-  )
-  const tryAll = async (): Promise<number> => {
-    let permits = 0
-    for (let n = 0; n < 9; n++) permits += Number(await limiters[n % 3]!.tryAcquire())
-    return permits
+test('a limiter gives no permit if it may not write below /zookeeper', async (t) => {
+  for (const closed of ['/zookeeper', '/zookeeper/permits']) {
+    const [zk] = (await scene(t)).sessions
+    await zk.createPath(closed)
+    await zk.setACL(closed, OWNERS)
+    const limiter = new RateLimiter(zk, '/app/limit', { limit: 5, interval: 1000 })
+    const refused = { code: 'NO_AUTH', message: /znodes in \/zookeeper\/permits/ }
+    await t.throwsAsync(limiter.acquire(), refused)
+    await t.throwsAsync(limiter.tryAcquire(), refused)
   }
-  t.is(await tryAll(), 5)
-  await world.advance(2500)
-  t.is(await tryAll(), 5)
 })
 
 test('a distant client that may not add gets its refusal while another keeps adding', async (t) => {

@@ -32,7 +32,7 @@ const LOG = {
   holdMs: 20,
   count: 3,
 }
-const NEXT = { earlier: [], holdMs: 20, count: 4, unused: 1, hasTtl: true, hasLog: true }
+const NEXT = { earlier: [], holdMs: 20, count: 4, unused: 1, hasTtl: true }
 const STAT = { czxid: 5, mzxid: 5, mtime: 1000, version: 2 }
 
 function batch(zxid: number, at: number, holdMs: number, count: number): PermitBatch {
@@ -117,7 +117,6 @@ test('a reservation writes both znodes, and replaces for a longer TTL only what 
       .replaceAll(/ \{.*?\}/g, '')
   const newLog = 'delete /log v2, create /log ttl=9201'
   t.is(steps(none, { hasTtl: false }), 'create /r, create /log')
-  t.is(steps(rawOf({}, { version: -1 }), { hasLog: false }), 'setData /r, check /r v0')
   t.is(
     steps(rawOf(), { earlier: [batch(1, 1, 1001, 1)] }),
     `delete /r v2, create /r ttl=9202, ${newLog}`,

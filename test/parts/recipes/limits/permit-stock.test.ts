@@ -6,7 +6,6 @@ import { PermitQueue } from '../../../../lib/recipes/limits/permit-queue.js'
 import { PermitStock } from '../../../../lib/recipes/limits/permit-stock.js'
 import type { LimiterConfig } from '../../../../lib/recipes/limits/permit-znodes.js'
 import { ScriptedSession, failure, outcomeOf, tick } from '../scripted-session.js'
-import { warningsLike } from '../../../support.js'
 
 const LOG = '/zookeeper/permits/%2Fstock'
 const PRIORITY = '/zookeeper/permits-first-%2Fstock'
@@ -127,22 +126,6 @@ test('a reservation is retried after a conflict, and returns no permit twice', a
   await reserve(1)
   t.is(fake.sent()[1], 'exists /zookeeper/permits', 'without TTLs, the client sweeps')
 })
-
-test.serial(
-  'a limiter that may not write its log warns once, and tries again after a minute',
-  async (t) => {
-    const warnings = warningsLike(t, /limiter \/stock from writing below .* twice its limit/)
-    const { fake, reserve } = stockOf(1000)
-    for (let round = 0; round < 2; round += 1) {
-      fake.reply(failure('NO_AUTH', { index: 1 }))
-      t.is(await reserve(1), undefined)
-      fake.clock.advance(60_000)
-      t.deepEqual(await reserve(1, 1), { end: fake.clock.wall() + 1000, taken: 1 })
-      fake.clock.advance(1)
-    }
-    t.is((await warnings()).length, 1)
-  },
-)
 
 test('a limiter that may not be read is named by its path in the namespace', async (t) => {
   const { fake, rate } = limiterOf(1000)
