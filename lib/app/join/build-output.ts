@@ -1,10 +1,13 @@
 /**
- * Warns if the working directory puts a relative data directory into the output of a build, which
- * the next build deletes. Only the place counts, and not how the process got there: Next.js changes
- * its directory itself, but a service manager may also start it there.
+ * Refuses a new data directory that the working directory puts into the output of a build, which
+ * the next build deletes. One that has data opens with a warning. Only the place counts, and not
+ * how the process got there: Next.js changes its directory itself, but a service manager may also
+ * start it there.
  */
 import { existsSync } from 'node:fs'
 import { basename, dirname, isAbsolute, join, sep } from 'node:path'
+import { hasDatabase } from '../../shell/directory/directory-link.js'
+import { badArguments } from '../api/arguments.js'
 import { ignore } from '../api/ignored-errors.js'
 import { warnOnce } from '../api/warning.js'
 
@@ -16,15 +19,24 @@ const COMMON_NAMES: readonly string[] = ['dist', 'build']
 const NEXT_MANIFEST = 'required-server-files.json'
 
 /** @param real The real path of the directory `given`. */
-export function warnIfInBuildOutput(given: string, real: string): void {
+export function checkOutsideBuildOutput(given: string, real: string): void {
   if (isAbsolute(given)) return
   for (let folder = process.cwd(); folder !== dirname(folder); folder = dirname(folder)) {
     // If the body ended with `return`, Turbopack would drop the import for the loop's update.
     if (real.startsWith(folder + sep) && isBuildOutput(folder))
-      return warnOnce(
-        `the data directory ${real} is inside the build output ${folder}, so the next build may delete all data. Before that build, stop all processes that use the directory, move it to a new path outside the output, and set VIVARIUM_DIR to that absolute path. If the program passes a directory to open or join, change it there instead`,
-      )
+      return reportBuildOutput(real, folder)
   }
+}
+
+function reportBuildOutput(real: string, folder: string): void {
+  if (!hasDatabase(real)) {
+    throw badArguments(
+      `the new data directory ${real} is inside the build output ${folder}, which the next build may delete. Set VIVARIUM_DIR to an absolute path outside the output. If the program passes a directory to open or join, change it there instead`,
+    )
+  }
+  warnOnce(
+        `the data directory ${real} is inside the build output ${folder}, so the next build may delete all data. Before that build, stop all processes that use the directory, move it to a new path outside the output, and set VIVARIUM_DIR to that absolute path. If the program passes a directory to open or join, change it there instead`,
+  )
 }
 
 function isBuildOutput(folder: string): boolean {

@@ -1,4 +1,4 @@
-// A relative data directory in the output of a build causes a warning.
+// A relative data directory in the output of a build is refused, unless it has data.
 import { mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
@@ -27,21 +27,22 @@ async function countStart(
 test.serial('data that is moved as the warning says survives the next build', async (t) => {
   const project = temporaryDirectory(t)
   const [cwd, moved] = [join(project, '.next/standalone'), join(project, 'moved')]
-  t.deepEqual(await countStart(t, cwd), { starts: 1, warns: true })
+  await countStart(t, cwd, join(cwd, 'data'))
+  t.deepEqual(await countStart(t, cwd), { starts: 2, warns: true })
   renameSync(join(cwd, 'data'), moved)
   rmSync(join(project, '.next'), { recursive: true })
-  t.deepEqual(await countStart(t, cwd, moved), { starts: 2, warns: false })
+  t.deepEqual(await countStart(t, cwd, moved), { starts: 3, warns: false })
 })
 
 test.serial(
-  'only data that the working directory puts into a build causes the warning',
+  'only a directory that the working directory puts into a build is refused',
   async (t) => {
     const project = temporaryDirectory(t)
     for (const folder of ['custom', '.next']) mkdirSync(join(project, folder))
     for (const file of ['package.json', 'custom/required-server-files.json'])
       writeFileSync(join(project, file), '{}')
     symlinkSync(temporaryDirectory(t), join(project, '.next/link'), 'junction')
-    const rows: [warns: boolean, cwd: string, dir?: string][] = [
+    const rows: [isRefused: boolean, cwd: string, dir?: string][] = [
       [true, 'dist'],
       [true, 'custom/standalone'],
       [true, '.output/server', 'state'],
@@ -52,7 +53,11 @@ test.serial(
       [false, '.next', 'link'],
       [false, '.next', join(project, '.next/volume')],
     ]
-    for (const [warns, cwd, dir] of rows)
-      t.like(await countStart(t, join(project, cwd), dir), { warns }, `${cwd} ${dir}`)
+    for (const [isRefused, cwd, dir] of rows) {
+      const starting = countStart(t, join(project, cwd), dir)
+      if (isRefused)
+        await t.throwsAsync(starting, { code: 'BAD_ARGUMENTS', message: /inside the build output/ })
+      else t.like(await starting, { warns: false }, `${cwd} ${dir}`)
+    }
   },
 )

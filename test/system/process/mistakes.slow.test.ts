@@ -1,5 +1,5 @@
 /** Likely mistakes that only a real process shows. */
-import { existsSync } from 'node:fs'
+import { existsSync, readdirSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
 import { COMMAND } from '../../parts/cli/support.js'
@@ -42,8 +42,15 @@ test.serial('a graceful shutdown after a failure of the replica ends with 1', as
   t.is(code, 1)
 })
 
-test.serial('a ~ in a path gets one warning, and stays the name of a folder', async (t) => {
+test.serial('a ~ is refused in a new data directory, and else gets one warning', async (t) => {
   const cwd = temporaryDirectory(t)
+  for (const dir of ['~/data', 'file:///data']) {
+    const { stderr } = await Child.start(t, PROGRAM, [dir, 'again'], { cwd }).end()
+    t.regex(stderr, /so it cannot be a new data directory/)
+  }
+  t.deepEqual(readdirSync(cwd), [])
+  await Child.start(t, PROGRAM, ['old/data', 'again'], { cwd }).end()
+  renameSync(join(cwd, 'old'), join(cwd, '~'))
   for (const [program, ...args] of [
     [PROGRAM, '~/data', 'again'],
     [COMMAND, 'inspect', '--dir=~/data'],
