@@ -45,6 +45,7 @@ import type { Target } from '../producing/call-order.js'
 import type { NewItem } from '../producing/put-pipeline.js'
 import { multiOverQuota } from '../index/full-quota.js'
 import { locate } from '../index/item-scan.js'
+import { deleteEarlierResults, fetchEarlierResults } from './earlier-results.js'
 import { log, logJob } from '../queue-log.js'
 
 /**
@@ -111,7 +112,7 @@ export async function forgetRemoved(
 
 /**
  * Returns the operations that remove an item, which fail if a consumer locks it first; `undefined`
- * if the item is running.
+ * if the item is running. First deletes the results of earlier jobs with its id.
  */
 export async function removalOf(
   session: Coordinator,
@@ -120,12 +121,15 @@ export async function removalOf(
 ): Promise<Op[] | undefined> {
   const lock = pathIn(queue, LOCKS, item.name)
   const others = [...markerPathsOf(queue, item), pathIn(queue, RETRIES, item.name)]
-  const [folderStat, stat, ...stats] = await Promise.all(
-    [parentOf(lock), lock, ...others].map((one) => fetchStat(session, one)),
-  )
+  const [earlier, [folderStat, stat, ...stats]] = await Promise.all([
+    fetchEarlierResults(session, queue, item),
+    Promise.all([parentOf(lock), lock, ...others].map((one) => fetchStat(session, one))),
+  ])
+  if (stat && !isParkingLock(stat)) return undefined
+  if (earlier.length > 0) await deleteEarlierResults(session, queue, item)
   const paths = [itemPath(queue, item), ...others.filter((_, at) => stats[at])]
   const deletions = paths.map((path) => op.delete(path))
-  if (stat) return isParkingLock(stat) ? [...deletions, op.delete(lock, stat.version)] : undefined
+  if (stat) return [...deletions, op.delete(lock, stat.version)]
   if (item.delayMs > 0) return deletions
   // Create the folder first: each refused write costs a client a round trip, even if many were sent
   // together. Under a full quota with a reserve, `multiOverQuota` creates it.

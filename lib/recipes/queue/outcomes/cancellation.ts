@@ -5,6 +5,8 @@
  * indexes do (index/markers.ts).
  */
 import { op } from '../../../app/api/op.js'
+import { abortable } from '../../common/requests.js'
+import { deleteEarlierResults } from '../management/earlier-results.js'
 import { cancelItem, forgetRemoved } from '../management/item-changes.js'
 import type { Target } from '../producing/call-order.js'
 import { logJob } from '../queue-log.js'
@@ -16,6 +18,7 @@ import type { ItemName } from '../znodes/queue-format.js'
 export async function cancelEvenIfRunning(target: Target, item: ItemName): Promise<boolean> {
   if (await cancelItem(target, item)) return true
   const { session, queue, signal } = target
+  await abortable(deleteEarlierResults(session, queue, item), signal)
   const ops = [
     op.setData(pathIn(queue, LOCKS, item.name), CANCELLED, 0),
     op.delete(itemPath(queue, item)),

@@ -388,8 +388,12 @@ class Replay {
 
   #removeCompleted(job: Item, commit: Commit): void {
     const reason = this.#outcomes.reasonToKeep(job, this.#callers.get(commit.session!), commit.time)
+    // The removal of a later job with the id deletes this one first.
+    const isRemoving = (call: Call): boolean =>
+      call.name === 'cancel' ? call.id === job.id : call.name === 'clear' && call.state !== 'completed'
+    const isSuperseded = this.#model.withId(job.id) && this.#callFor(commit, isRemoving)
     ensure(
-      this.#bulkChange('clear', job, commit) || reason === undefined,
+      this.#bulkChange('clear', job, commit) || reason === undefined || isSuperseded,
       () => `retention: ${job.data} was deleted, but ${reason}`,
     )
     this.#model.remove(job)
