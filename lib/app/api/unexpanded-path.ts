@@ -30,5 +30,8 @@ export function unexpandedIn(path: string): { mistake: string; folder: string } 
   if (found === null) return undefined
   const [name] = found
   const mistake = scheme === null ? 'only a shell expands the' : 'only fileURLToPath converts the'
-  return { mistake: `${mistake} ${name} in ${path}`, folder: resolve(path.slice(0, found.index), name) }
+  return {
+    mistake: `${mistake} ${name} in ${path}`,
+    folder: resolve(path.slice(0, found.index), name),
+  }
 }

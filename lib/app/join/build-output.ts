@@ -35,7 +35,7 @@ function reportBuildOutput(real: string, folder: string): void {
     )
   }
   warnOnce(
-        `the data directory ${real} is inside the build output ${folder}, so the next build may delete all data. Before that build, stop all processes that use the directory, move it to a new path outside the output, and set VIVARIUM_DIR to that absolute path. If the program passes a directory to open or join, change it there instead`,
+    `the data directory ${real} is inside the build output ${folder}, so the next build may delete all data. Before that build, stop all processes that use the directory, move it to a new path outside the output, and set VIVARIUM_DIR to that absolute path. If the program passes a directory to open or join, change it there instead`,
   )
 }
 

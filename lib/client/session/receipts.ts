@@ -123,7 +123,9 @@ export class Receipts {
     const parents = this.#parentsFor(path)
     if (parents.every((parent) => this.#refusals.get(parent) === WIRE_ERROR.NO_AUTH)) {
       const message = `a write of a recipe or of zk.patient needs the permission to create an ephemeral receipt in ${parents.join(' or ')}, which ACLs deny`
-      return new ZooKeeperError('NO_AUTH', message, { path: path.slice(this.#chroot.length) || '/' })
+      return new ZooKeeperError('NO_AUTH', message, {
+        path: path.slice(this.#chroot.length) || '/',
+      })
     }
     this.#warn()
     return 'none'

@@ -229,9 +229,7 @@ export class PermitStock {
     }
     const createParents = (): Promise<unknown>[] => [
       ...(stored.stat ? [] : createParent(session, parentOf(this.#rate.path))),
-      ...createParent(whole, PERMIT_LOGS).map((made) =>
-        handled(made.catch(onRefusal)),
-      ),
+      ...createParent(whole, PERMIT_LOGS).map((made) => handled(made.catch(onRefusal))),
     ]
     const awaitParents = prepareParents(session, createParents)
     try {

@@ -30,9 +30,14 @@ test('each wrong option of join has a message that names it and what is expected
     [{ dir: '' }, `option 'dir' must be a path, not ""`],
     [{ dir: '\0' }, `option 'dir' must be a path, not "\\u0000"`],
     [{ dir: 1 }, "option 'dir' must be a path, not 1"],
-    ...['insecure', 'observer', 'strictAddresses', 'autoRestore', 'resume', 'readWithoutLeader'].map(
-      (name): [object, string] => [{ [name]: 1 }, `option '${name}' must be a boolean, not 1`],
-    ),
+    ...[
+      'insecure',
+      'observer',
+      'strictAddresses',
+      'autoRestore',
+      'resume',
+      'readWithoutLeader',
+    ].map((name): [object, string] => [{ [name]: 1 }, `option '${name}' must be a boolean, not 1`]),
     ...['advertise', 'name', 'zone', 'founders'].map((name): [object, string] => [
       { [name]: 1 },
       `option '${name}' is for instances, and needs 'discover'`,
@@ -144,7 +149,13 @@ test('a flag of join is on only if it is true, and the session timeout follows t
       autoRestore: is,
     })
     const { readOnly, ...given } = flags(value)
-    const checked = checkJoinOptions({ dir: 'd', archive: 'a', observer: value, ...given, readWithoutLeader: readOnly })
+    const checked = checkJoinOptions({
+      dir: 'd',
+      archive: 'a',
+      observer: value,
+      ...given,
+      readWithoutLeader: readOnly,
+    })
     t.like(checked, {
       ...flags(value === true),
       sessionTimeoutMs: 10_000,

@@ -228,7 +228,9 @@ test('the files of a stopped replica can be backed up, and give the same state',
 
 test('the empty database of a stopped replica does not replace an older backup', async (t) => {
   const { dir, file, bytes } = await smallBackup(t)
-  await (await join({ dir: path(dir, 'empty'), size: 3, readWithoutLeader: true })).close({ timeout: 0 })
+  await (
+    await join({ dir: path(dir, 'empty'), size: 3, readWithoutLeader: true })
+  ).close({ timeout: 0 })
   await t.throwsAsync(backup(path(dir, 'empty'), file), { code: 'STORAGE', message: /is empty/ })
   t.deepEqual(readFileSync(file), bytes)
 })

@@ -99,7 +99,9 @@ test('the empty database of a start with a wrong id blocks no process of a share
   const dir = temporaryDirectory(t)
   await joinAndClose({ dir })
   const peers = { 1: `unix:${dir}/a.sock`, 2: `unix:${dir}/b.sock` }
-  await (await join({ dir, id: 2, listen: peers[2], peers, readWithoutLeader: true })).close({ timeout: 0 })
+  await (
+    await join({ dir, id: 2, listen: peers[2], peers, readWithoutLeader: true })
+  ).close({ timeout: 0 })
   await Remote.join(t, { dir })
   await t.notThrowsAsync(joinAndClose({ dir }))
 })

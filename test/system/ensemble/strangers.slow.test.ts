@@ -145,7 +145,10 @@ for (const [what, change, reason] of MISFITS) {
       }),
     )
     const misfit = Remote.start(t)
-    await misfit.join({ ...change({ ...listed(dir, 3), secret: 'right' }), readWithoutLeader: true })
+    await misfit.join({
+      ...change({ ...listed(dir, 3), secret: 'right' }),
+      readWithoutLeader: true,
+    })
     await eventually('it says why it waits', async () => {
       return reason.test((await misfit.call('status')).waitingFor ?? '')
     })

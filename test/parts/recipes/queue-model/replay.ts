@@ -390,7 +390,9 @@ class Replay {
     const reason = this.#outcomes.reasonToKeep(job, this.#callers.get(commit.session!), commit.time)
     // The removal of a later job with the id deletes this one first.
     const isRemoving = (call: Call): boolean =>
-      call.name === 'cancel' ? call.id === job.id : call.name === 'clear' && call.state !== 'completed'
+      call.name === 'cancel'
+        ? call.id === job.id
+        : call.name === 'clear' && call.state !== 'completed'
     const isSuperseded = this.#model.withId(job.id) && this.#callFor(commit, isRemoving)
     ensure(
       this.#bulkChange('clear', job, commit) || reason === undefined || isSuperseded,

@@ -15,7 +15,7 @@ for (const way of ['cancel', 'cancel while it runs', 'clear']) {
     stopping.abort()
     await consuming
     await queue.put('second', { id: 'a' })
-    if (way === 'cancel while it runs') await worker.take({ lock: true })
+    if (way === 'cancel while it runs') await worker.takeLocked()
     await world.advance(100)
     if (way === 'clear') await queue.clear('waiting')
     else t.true(await queue.cancel('a', { running: true }))
