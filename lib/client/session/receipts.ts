@@ -120,7 +120,7 @@ export class Receipts {
     if (this.#count < RECEIPTS_MAX) this.#wanted ??= this.#plan(path)
     if (this.#wanted?.isAsked === false) this.#create(this.#wanted)
     if (this.#wanted !== undefined || this.#count > 0) return 'later'
-    const parents = this.#parentsFor(path)
+    const parents = [...this.#refusals.keys()]
     if (parents.every((parent) => this.#refusals.get(parent) === WIRE_ERROR.NO_AUTH)) {
       const message = `a write of a recipe or of zk.patient needs the permission to create an ephemeral receipt in ${parents.join(' or ')}, which ACLs deny`
       return new ZooKeeperError('NO_AUTH', message, {

@@ -75,7 +75,8 @@ async function callsOf(zk: Session): Promise<((options: object) => Promise<unkno
 test('each call of a recipe refuses an unknown option, and creates nothing after an abort', async (t) => {
   const { world, zk } = await oneVoter(t)
   const calls = await callsOf(zk)
-  const names = namesIn(zk, '/')
+  // An aborted `leave` still leaves, and its barrier is then deleted.
+  const names = namesIn(zk, '/').filter((name) => name !== 'entered')
   for (const call of calls) {
     await t.throwsAsync(
       call({ wrong: 1 }),
