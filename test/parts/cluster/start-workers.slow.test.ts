@@ -253,7 +253,7 @@ for (const [how, ending] of Object.entries({
     await workers.close()
     await using zk = await join({ dir: `${dir}/data` })
     t.not(zk.existsSync('/finished'), null)
-    t.deepEqual(zk.getChildrenSync('/jobs/items').children, [])
+    t.like(await new Queue(zk, '/jobs').counts(), { waiting: 0, running: 0 })
     t.false(said.includes('crashed'))
   })
 }

@@ -4,10 +4,10 @@
  */
 import type { ExecutionContext } from 'ava'
 import type { Client } from '../../../lib/client/index.js'
-import { Counter, Queue, RateLimiter, schedule } from '../../../lib/recipes/index.js'
+import { Counter, RateLimiter, schedule } from '../../../lib/recipes/index.js'
 import type { QueueItem } from '../../../lib/recipes/index.js'
 import type { Pair } from './recipe-uses.js'
-import { queueOfKind } from '../recipes/queue/item-kinds.js'
+import { PersistentQueue, queueOfKind } from '../recipes/queue/item-kinds.js'
 
 type Use = (t: ExecutionContext, pair: Pair) => Promise<void>
 
@@ -61,7 +61,7 @@ const queueOrder: Use = async (t, { one, two, cut }) => {
 }
 
 const lockedItems: Use = async (t, { one, two, until, cut }) => {
-  const [first, second] = [new Queue(one, '/locked'), new Queue(two, '/locked')]
+  const [first, second] = [new PersistentQueue(one, '/locked'), new PersistentQueue(two, '/locked')]
   const taking = first.takeLocked()
   await second.put('a')
   await second.put('b')
@@ -82,7 +82,7 @@ const lockedItems: Use = async (t, { one, two, until, cut }) => {
 }
 
 const deadLetters: Use = async (t, { one, two, until }) => {
-  const [first, second] = [new Queue(one, '/tries'), new Queue(two, '/tries')]
+  const [first, second] = [new PersistentQueue(one, '/tries'), new PersistentQueue(two, '/tries')]
   const attempts: string[] = []
   const consumer = (data: Buffer, { attempt }: QueueItem<Client>): void => {
     attempts.push(`${String(data)} ${attempt}`)

@@ -125,7 +125,7 @@ async function writeFinalAttempt(): Promise<void> {
   const jobs = new Queue(zk, '/jobs')
   const suspect = await jobs.put('suspect')
   // The delivery record of an earlier crash.
-  await zk.createPath(`${suspect!.replace('items', 'begun')}@1`, '')
+  await zk.createPath(`${suspect!.replace('temporary', 'begun')}@1`, '')
   await jobs.put('later')
   let running = 0
   const run = (): Promise<never> => new Promise(() => (running += 1))

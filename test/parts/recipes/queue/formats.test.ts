@@ -219,7 +219,6 @@ test("a queue's znodes have the names and data that other releases expect", asyn
       (name) => `${name} ${String(zk.getDataSync(`/q/${folder}/${name}`).data)}`,
     )
   await bury(queue, '')
-  queue.putsTemporaryItems = false
   await queue.put('no', { attempts: 3 })
   t.regex(stored('temporary').join(), /^anchor-\d+-\d+ ,id=%n\d+\.\d+, {"attempts":3}$/)
   await queue.put('', { id: 'a' })

@@ -1,7 +1,7 @@
 /** The cheapest ensemble for a queue, and the steps that its tests share. */
 import type { ExecutionContext } from 'ava'
 import type { Coordinator, Session } from '../../../../lib/index.js'
-import { Queue } from '../../../../lib/recipes/index.js'
+import type { Queue } from '../../../../lib/recipes/index.js'
 import type { PutOnceOptions } from '../../../../lib/recipes/queue/queue-options.js'
 import { checkEnsembleOptions } from '../../../../lib/testing/ensemble-options.js'
 import { startEnsemble } from '../../../../lib/testing/ensemble.js'
@@ -9,6 +9,7 @@ import type { Ensemble } from '../../../../lib/testing/index.js'
 import { ClientMachine } from '../../../simulation/clients/client-machine.js'
 import { Gateways } from '../../../simulation/clients/gateways.js'
 import { connectFrom } from '../../client/simulated.js'
+import { PersistentQueue } from './item-kinds.js'
 
 export const LIMIT_BYTES: number = 2 ** 20
 
@@ -25,7 +26,7 @@ export async function oneVoter(t: ExecutionContext, path = '/q'): Promise<Scene>
   const world = await startEnsemble({ ...options, stateLimitBytes: LIMIT_BYTES })
   t.teardown(() => world.close())
   const zk = await world.join(1)
-  return { world, zk, queue: new Queue<Coordinator>(zk, path) }
+  return { world, zk, queue: new PersistentQueue<Coordinator>(zk, path) }
 }
 
 export function clientOf(world: Ensemble): Promise<Coordinator> {
