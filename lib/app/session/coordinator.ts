@@ -688,7 +688,8 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
    * option `watch` sets a watch in both cases, so it can wait for the creation of a znode.
    *
    * @throws ZooKeeperError `NO_AUTH` if the znode exists and the READ permission is missing;
-   *   `CONNECTION_LOSS` without a leader, unless the session has the option `readWithoutLeader` or `resume`.
+   *   `CONNECTION_LOSS` without a leader, unless the session has the option `readWithoutLeader` or
+   *   `resume`.
    */
   abstract exists(path: string, options?: ReadOptions): Promise<Stat<Id> | null>
 

@@ -35,8 +35,8 @@ export class ViewSessions {
   }
 
   /**
-   * The sessions that may be reading. With `readWithoutLeader`, the application reads before its session is
-   * committed.
+   * The sessions that may be reading. With `readWithoutLeader`, the application reads before its
+   * session is committed.
    */
   readers(): ViewSession[] {
     return [...this.own.values(), ...this.requested.local()]

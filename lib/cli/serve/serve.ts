@@ -74,8 +74,8 @@ async function run(
 ): Promise<ExitCode> {
   // The import is awaited later, so the gateway's module loads while the replica reads its files.
   const loading = import('../../gateway/index.js')
-  // With `readWithoutLeader`, `join` resolves when the files are read. The gateway is then open while the
-  // replica waits for the other members.
+  // With `readWithoutLeader`, `join` resolves when the files are read. The gateway is then open
+  // while the replica waits for the other members.
   const options = {
     ...plan.join,
     ...archiveOptionsIn(process.env),

@@ -258,7 +258,7 @@ export class Pipeline {
     if (fits && this.#unanswered >= (pending.isAlone === true ? 1 : this.#window)) return false
     const receipt = fits ? this.#receipts.take(operations[0]?.path ?? '/') : 'none'
     if (receipt === 'later') return false
-    if (receipt instanceof Error) return this.#refuse(pending, receipt)
+    if (receipt !== 'none' && 'code' in receipt) return this.#refuse(pending, receipt)
     if (receipt !== 'none') return this.#startWithReceipt(pending, operations!, receipt)
     // After a lost answer, a write with a receipt could be sent again when this one has already
     // taken effect.

@@ -114,7 +114,7 @@ export class Receipts {
    *   places; `none` if the session can create none for another reason, such as a full quota, under
    *   which it must still be able to delete znodes.
    */
-  take(path: string): Receipt | Error | 'later' | 'none' {
+  take(path: string): Receipt | ZooKeeperError | 'later' | 'none' {
     const free = this.#free.pop()
     if (free !== undefined) return free
     if (this.#count < RECEIPTS_MAX) this.#wanted ??= this.#plan(path)

@@ -87,7 +87,7 @@ test('the number of receipts doubles up to 32, and a worn receipt is replaced', 
   const link = new ScriptedLink(() => ({}))
   const receipts = new Receipts(link as never, new VirtualClock(), '', () => undefined)
   const taken = Array.from({ length: 50 }, () => receipts.take('/a')).filter(
-    (one) => typeof one === 'object',
+    (one) => typeof one === 'object' && 'version' in one,
   )
   t.deepEqual(
     link.sent.splice(0).map(({ operations }) => operations.length),

@@ -6,6 +6,7 @@ import { Queue } from '../../../lib/recipes/index.js'
 import type { PutOnceOptions } from '../../../lib/recipes/index.js'
 import { collect } from '../../contracts/stage.js'
 import { eventually, warningsLike } from '../../support.js'
+import { PersistentQueue } from '../../parts/recipes/queue/item-kinds.js'
 
 const WAIT_MS = 60_000
 const NAME_BYTES = 4000
@@ -19,7 +20,7 @@ export async function checkLongQueue(
   client: Client,
   folderBytes: number,
 ): Promise<void> {
-  const queue = new Queue(client, '/long')
+  const queue = new PersistentQueue(client, '/long')
   await queue.put('now', { id: 'a' })
   await queue.put('later', { id: 'b', delay: 3_600_000 })
   for (const folder of ['items', 'temporary']) {

@@ -121,7 +121,7 @@ test('a bad argument of a recipe is refused with its name, what was expected and
     [() => new DoubleBarrier(zk, '/a', BAD), /not 1.5$/],
     [() => new DoubleBarrier(zk, '/a', 500).leave(), /barrier \/a: await enter\(\) first$/],
     [() => Reflect.construct(DoubleBarrier, [zk, '/a', 1, {}]), /barrier has no options$/],
-    [() => new GroupMembership(zk, '/a', {} as never), /a group has no options$/],
+    [() => Reflect.construct(GroupMembership, [zk, '/a', {}]), /a group has no options$/],
     [() => group.join(1, { name: 'a/b' }), /^option 'name' must be/],
     [() => new Rendezvous(zk, '/a').offer(''), /offer must not be empty$/],
     [() => limiter({ evict: BAD }), /'evict' must be a boolean/],

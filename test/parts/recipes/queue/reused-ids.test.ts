@@ -6,6 +6,7 @@ for (const way of ['cancel', 'cancel while it runs', 'clear']) {
     const results = queue.withResults()
     const stopping = new AbortController()
     const consuming = worker
+      .withResults()
       .consume(() => 'old', { keepCompleted: { count: 10 }, signal: stopping.signal })
       .catch(() => undefined)
     for (const id of ['a', 'a', 'b']) {
