@@ -262,11 +262,14 @@ async function beMember(
   const { dice, session } = user
   const name = dice.integer(3) === 0 ? 'chair' : undefined
   let membership: Membership<Coordinator>
+  // The processes that wait for a name have no order, so a distant one may never get it.
+  const patience = new AbortController()
+  const giveUp = (): void => patience.abort('patience')
+  if (name !== undefined) void user.sleep(10 + dice.integer(500)).then(giveUp, giveUp)
   try {
-    membership = await group.join({ process: user.process }, { name })
+    membership = await group.join({ process: user.process }, { name, signal: patience.signal })
   } catch (error) {
-    if (codeOf(error) !== 'NODE_EXISTS') throw error
-    await user.sleep(10 + dice.integer(100))
+    if (error !== 'patience') throw error
     return
   }
   user.achieved += 1
