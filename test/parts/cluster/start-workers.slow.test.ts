@@ -10,6 +10,7 @@ import type { ExecutionContext } from 'ava'
 import { startWorkers } from '../../../lib/cluster/index.js'
 import type { Workers, WorkersOptions, WorkerStatus } from '../../../lib/cluster/index.js'
 import { join } from '../../../lib/index.js'
+import { Queue } from '../../../lib/recipes/index.js'
 import { CAN_LIMIT_FILE_SIZE, limitFileSize } from '../../file-size-limit.js'
 import {
   Child,
