@@ -48,7 +48,7 @@ export const WEB = {
 } as const
 
 export const SETUPS = { directory: 'a shared directory', listed: 'three listed members' } as const
-export const CONSISTENCIES = ['default', 'linearizable', 'local'] as const
+export const CONSISTENCIES = ['linearizable', 'local'] as const
 
 /** The titles of a setup's mixes: of a store with this consistency, or else of znodes. */
 export function mixesOf(setup: string, consistency?: string): string[] {

@@ -31,7 +31,7 @@ function mixTables(results: Results): Table[] {
   const stores = Object.entries(SETUPS).flatMap(([setup, name]) => [
     ...CONSISTENCIES.map((each) => [
       name,
-      each === 'default' ? each : `\`'${each}'\``,
+      `\`'${each}'\``,
       'Redis',
       ...cellsOf(mixesOf(setup, each)),
     ]),

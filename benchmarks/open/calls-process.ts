@@ -17,7 +17,6 @@ import { redisLock, redisRateLimit } from '../rivals/redis-recipes.js'
 export type Work =
   | 'getSync'
   | 'get'
-  | 'getLinearizable'
   | 'getLocal'
   | 'getCached'
   | 'set'
@@ -74,10 +73,10 @@ function lockCalls(lock: (hold: () => unknown) => Promise<unknown>): Calls {
 }
 
 /** Opens its store at the first call, so that a checkout without the option runs the other rows. */
-function readWith(consistency: 'linearizable' | 'local'): Call {
+function localReads(): Call {
   let opened: typeof store | undefined
   const its = (): typeof store =>
-    (opened ??= shared.store(consistency, { ttl: TTL_MS, consistency }))
+    (opened ??= shared.store('local', { ttl: TTL_MS, consistency: 'local' }))
   return { call: () => its().get(nextKey()).then(check), write: () => its().set(nextKey(), VALUE) }
 }
 
@@ -90,8 +89,7 @@ const ours: Calls = {
     write: set,
   },
   get: { call: () => store.get(nextKey()).then(check), write: set },
-  getLinearizable: readWith('linearizable'),
-  getLocal: readWith('local'),
+  getLocal: localReads(),
   set: { call: set },
   consume: { call: () => limit.consume(nextKey()) },
   ...lockCalls((hold) => shared.lock('one', hold)),
@@ -120,7 +118,6 @@ async function connectToRedis(): Promise<Calls> {
   return {
     getSync: get,
     get,
-    getLinearizable: get,
     getLocal: get,
     getCached: await connectWithCache(),
     set: { call: write },

@@ -7,7 +7,7 @@ import { compareWithRedis } from '../rivals/beside-redis.js'
 import type { Row } from '../rivals/beside-redis.js'
 import type { Work } from './calls-process.js'
 
-const READS = { default: 'get', linearizable: 'getLinearizable', local: 'getLocal' } as const
+const READS = { linearizable: 'get', local: 'getLocal' } as const
 
 function rowsOf(setup: string): Row<Work>[] {
   return READS_PER_WRITE.flatMap((readsPerWrite) =>

@@ -12,7 +12,7 @@ const { LIST_FILE: list = '' } = process.env
 const shared = await open({
   discover: async () => (await readFile(list, 'utf8')).split('\n').filter(Boolean),
 })
-const visits = shared.store<number>('visits', { consistency: 'linearizable' })
+const visits = shared.store<number>('visits')
 
 const serving = (async () => {
   while (!shared.zk.draining) {

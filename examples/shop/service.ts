@@ -42,7 +42,7 @@ shared.zk.on('state', (state, error) => {
 })
 
 const logins = session({
-  store: new SessionStore(shared, 'logins', { consistency: 'linearizable' }),
+  store: new SessionStore(shared, 'logins'),
   secret,
   resave: false,
   saveUninitialized: false,
@@ -60,10 +60,7 @@ const prices = new Keyv<number>({
 })
 
 const orders = shared.queue<Order>('orders')
-const bought = shared.store<readonly string[]>('bought', {
-  ttl: 3_600_000,
-  consistency: 'linearizable',
-})
+const bought = shared.store<readonly string[]>('bought', { ttl: 3_600_000 })
 
 // An order may come twice after a crash. So this job is safe to repeat.
 orders.work(

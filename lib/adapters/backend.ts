@@ -40,13 +40,12 @@ export interface BackendOptions {
 /** The option of the adapters that have reads. */
 export interface ConsistencyOptions {
   /**
-   * Makes reads faster by letting them wait for less: see {@link StoreConsistency}. Choose
-   * `'linearizable'` for logins, and `'local'` for a cache. With `'local'`, a read can miss another
-   * process's write, such as a logout, for as long as this process is cut off. Writes, and the
-   * counting of a rate limiter's hits, are the same with each value.
+   * How new the result of a read must be: see {@link StoreConsistency}. `'local'` suits a cache,
+   * but no logins: a read can then miss another process's write, such as a logout, for as long as
+   * this process is cut off. Writes, and the counting of a rate limiter's hits, are the same with
+   * each value.
    *
-   * @default A read sees all resolved writes, and waits for this process's pending writes of all
-   *   keys.
+   * @default 'linearizable'
    */
   readonly consistency?: StoreConsistency | undefined
 }
@@ -102,9 +101,9 @@ export class Backend<T> {
         store,
         options: { maxKeys, evicts, ...limits },
         reader:
-          consistency === undefined
-            ? store
-            : new Store<T>(session, path, { consistency, ...options }),
+          consistency === 'local'
+            ? new Store<T>(session, path, { consistency, ...options })
+            : store,
         checkEnsemble: () => service?.checkEnsemble(path, timeout),
         watch: (result) => service?.watch(timeout, Promise.resolve(result)) ?? result,
       }

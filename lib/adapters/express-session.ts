@@ -115,7 +115,7 @@ const PENDING_LOGOUTS_MAX = 10_000
  * import { SessionStore } from 'vivarium/adapters/express-session'
  *
  * const shared = await open()
- * const store = new SessionStore(shared, 'logins', { consistency: 'linearizable' })
+ * const store = new SessionStore(shared, 'logins')
  * express().use(session({ store, secret: 'use your own secret', resave: false, saveUninitialized: false }))
  * await shared.close()
  * ```

@@ -26,7 +26,6 @@ const WARNING_PAUSE_MS = 60_000
 export class KeyvCache {
   readonly #path: string
   readonly #backend: Backend<unknown>
-  readonly #syncs: boolean
   /**
    * The latest pending write of each key. Like `#stale`, it uses the stored form of the keys
    * (keyv-keys.ts).
@@ -44,13 +43,11 @@ export class KeyvCache {
   constructor(
     source: SessionSource,
     path: string,
-    options: BackendOptions &
-      ConsistencyOptions & { readonly evict: boolean; readonly sync: boolean },
+    options: BackendOptions & ConsistencyOptions & { readonly evict: boolean },
   ) {
     this.#backend = new Backend(source, path, options, options.evict)
     void handled(this.#backend.opening.then(({ store }) => (this.#store = store)))
     this.#path = path
-    this.#syncs = options.sync
   }
 
   get(keys: readonly string[]): Promise<unknown[]> {
@@ -124,12 +121,6 @@ export class KeyvCache {
     keys: readonly Key[],
     evaluate: (store: Store<unknown>, key: Key) => R,
   ): Promise<R[]> {
-    if (!this.#syncs)
-      return this.#backend.run(
-        ({ store }) => keys.map((key) => evaluate(store, key)),
-        true,
-        () => true,
-      )
     const repairs = this.#repairs
     const results = await this.#backend.runRead((reader) =>
       Promise.all(keys.map((key) => reader.read(key, (store) => evaluate(store, key)))),

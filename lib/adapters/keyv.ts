@@ -14,17 +14,6 @@ import { refuseSurplusArguments } from '../app/api/surplus-arguments.js'
 /** The options of {@link KeyvStore}. */
 export interface KeyvStoreOptions extends BackendOptions, ConsistencyOptions {
   /**
-   * Whether each read first waits for a `sync`, so that it sees all earlier writes of all
-   * processes. With `false`, reads come from memory at once. They may then lack the newest writes
-   * of other processes: usually those of a few ms, and all while this process is cut off.
-   *
-   * Prefer `consistency: 'local'`, which also lets the event loop run during a loop of reads. The
-   * two options cannot be combined.
-   *
-   * @default true
-   */
-  readonly sync?: boolean | undefined
-  /**
    * Whether a new key replaces the least recently written one when the store is full, at `maxKeys`
    * or at its memory limit. Reads do not count as use. Without eviction, the write of a new key
    * fails with ZooKeeperError `QUOTA_EXCEEDED`.
@@ -53,13 +42,13 @@ interface KeyvEntry {
  * key counts as absent for this object, and is deleted when the outage ends. Failures also cause a
  * `VivariumWarning`, at most one a minute.
  *
- * Each Keyv 5 needs its own `KeyvStore`, because it writes its namespace into this object. Give a
- * Keyv 6 a namespace if its keys can contain `::`, because its `clear` leaves such keys otherwise.
+ * Give each Keyv its own `KeyvStore` with its own path. Keyv 5 writes its namespace into this
+ * object, so its namespaces may share a path, but not an object. The check for that misses a
+ * namespace that is changed later.
  *
- * Different namespaces may share a path. The check that each Keyv 5 has its own object misses a
- * namespace that is changed later. Keyv 6 lists the keys with `::` in `iterator`, even if `clear`
- * leaves them. With a namespace, Keyv 6 clears with one write for each key. Clearing the namespace
- * `a` also clears `a::b`.
+ * Keyv 6 puts `namespace::` before each key instead, so as with a `Map`, a Keyv 6 without a
+ * namespace lists and clears the keys of every Keyv 6 at its path. With a namespace, it clears with
+ * one write for each key, and clearing the namespace `a` also clears `a::b`.
  *
  * If an outage interrupts `set`, `delete` or `clear`, the store deletes the keys when the outage
  * ends, and other processes can read them until then. It remembers all keys of its local copy, and
@@ -127,20 +116,11 @@ export class KeyvStore extends EventEmitter {
    */
   constructor(session: SessionSource, path: string, options?: KeyvStoreOptions) {
     super()
-    checkOptions(options, {
-      maxKeys: true,
-      timeout: true,
-      sync: true,
-      evict: true,
-      consistency: true,
-    })
-    const { maxKeys, timeout, consistency, sync = true, evict = true } = options ?? {}
-    checkBoolean('sync', sync)
+    checkOptions(options, { maxKeys: true, timeout: true, evict: true, consistency: true })
+    const { maxKeys, timeout, consistency, evict = true } = options ?? {}
     checkBoolean('evict', evict)
-    if (consistency !== undefined && options?.sync !== undefined)
-      throw badArguments("the options 'consistency' and 'sync' cannot be combined")
     this.#path = path
-    this.#cache = new KeyvCache(session, path, { maxKeys, timeout, consistency, sync, evict })
+    this.#cache = new KeyvCache(session, path, { maxKeys, timeout, consistency, evict })
     // Each Keyv adds a listener for `error`, and sets its namespace in the same tick.
     this.on('newListener', (name: unknown) => {
       const prefix = this.#prefix
@@ -217,21 +197,13 @@ export class KeyvStore extends EventEmitter {
   }
 
   /**
-   * Deletes the keys of this namespace. Keyv 6 calls it only if it has no namespace. Keys that
-   * contain `::` then stay, with a warning, unless you set this object's `namespace` to `''`.
+   * Deletes the keys of this namespace. Keyv 6 calls it only if it has no namespace.
    *
    * @throws TypeError (`BAD_ARGUMENTS`) if Keyvs with different namespaces share this object.
    */
   async clear(): Promise<void> {
     const prefix = this.#onlyPrefix('clear')
-    await this.#cache.clear((key) => {
-      if (!key.startsWith(prefix)) return false
-      if (this.#knowsNamespace || !key.includes('::', prefix.length + 1)) return true
-      this.#warnOnce(
-        `clear() of a Keyv without a namespace has left the keys of ${this.#path} that contain '::', because Keyv 6 marks its namespaces in that way. Give this Keyv a namespace`,
-      )
-      return false
-    })
+    await this.#cache.clear((key) => key.startsWith(prefix))
   }
 
   /**
@@ -264,13 +236,9 @@ export class KeyvStore extends EventEmitter {
     if ([...this.#earlierPrefixes].every((earlier) => earlier === prefix)) return prefix
     const message = `${method}() is refused, because Keyvs with different namespaces share one KeyvStore of ${this.#path}. Give each Keyv its own KeyvStore`
     // Keyv 5 hides the errors of `clear`.
-    this.#warnOnce(message)
-    throw badArguments(message)
-  }
-
-  #warnOnce(message: string): void {
     if (!this.#isWarned) warn(message)
     this.#isWarned = true
+    throw badArguments(message)
   }
 }
 

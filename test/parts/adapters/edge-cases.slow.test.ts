@@ -77,7 +77,7 @@ test('a wrong option of a store is refused with its name', (t) => {
       { evict: true },
     ],
     [RateLimitStore, { evict: 1 }, { ttl: 1 }],
-    [KeyvStore, { sync: 1 }, { evict: 1 }, { ttl: 1 }, { sync: false, consistency: 'local' }],
+    [KeyvStore, { evict: 1 }, { ttl: 1 }, { sync: false }],
   ] as const
   for (const [Class, ...wrong] of rows) {
     t.notThrows(() => new Class(session, 'name', { timeout: 2 ** 31 - 1, maxKeys: 1 }))
@@ -206,7 +206,7 @@ test('each failed call of a cache warns, and only an outage hides its keys', asy
       (what) => `${what} the cache /s has failed. This warning comes at most once a minute`,
     ),
   )
-  const cache = new KeyvStore(far, '/s', { timeout: 100, sync: false })
+  const cache = new KeyvStore(far, '/s', { timeout: 100, consistency: 'local' })
   for (const round of [1, 2]) {
     await cache.set('k', round)
     await outage(() => t.throwsAsync(cache.delete('k'), TIMEOUT))

@@ -17,7 +17,7 @@ import { warningsLike } from '../../support.js'
 import { simulated } from '../client/simulated.js'
 
 const LARGE = 'x'.repeat(600_000)
-const SHORT_TIMEOUT = { timeout: 500, sync: false }
+const SHORT_TIMEOUT = { timeout: 500, consistency: 'local' } as const
 
 process.removeAllListeners('warning')
 
@@ -39,7 +39,7 @@ for (const version of [5, 6]) {
 
   test.serial(`Keyv ${version}: a value that is too large leaves no old one`, async (t) => {
     const [a, b] = await start(t)
-    const [near, far] = [open(a, '/k', { sync: false }), open(b, '/k')]
+    const [near, far] = [open(a, '/k', { consistency: 'local' }), open(b, '/k')]
     await near.setMany(['x', 'y', 'z'].map((key) => ({ key, value: 'old' })))
     t.false(await far.set('x', LARGE))
     t.is(await near.get('x'), undefined)
@@ -207,28 +207,25 @@ test.serial(
   },
 )
 
-test.serial('Keyv 6 clears only its namespace, with or without its own store object', async (t) => {
+test.serial('Keyv 6 with a namespace clears only that namespace', async (t) => {
   const [a] = await start(t)
-  const warnings = warningsLike(t, /has left the keys of \/k that contain '::'/)
   const shared = new KeyvStore(a, '/k')
   for (const storeOf of [() => shared, () => new KeyvStore(a, '/k')]) {
     const caches = [undefined, 'a', 'b'].map((namespace) => keyvOf(6, storeOf(), { namespace }))
-    for (const cleared of caches) {
+    for (const cleared of caches.slice(1)) {
       for (const cache of caches) await cache.set('::1', 1)
       await cleared.clear()
       for (const cache of caches) t.is(await cache.has('::1'), cache !== cleared)
     }
   }
-  t.is((await warnings()).length, 2)
 })
 
-test.serial("Keyv 6 also clears keys with '::' if its store's namespace is empty", async (t) => {
+test.serial("Keyv 6 without a namespace also clears keys with '::'", async (t) => {
   const [a] = await start(t)
-  await keyvOf(6, new KeyvStore(a, '/k')).set('user::1', 1)
-  const keyv = keyvOf(6, Object.assign(new KeyvStore(a, '/k'), { namespace: '' }))
-  t.true(await keyv.has('user::1'))
+  const [keyv, other] = [keyvOf(6, new KeyvStore(a, '/k')), keyvOf(5, new KeyvStore(a, '/k'))]
+  for (const each of [keyv, other]) await each.set('user::1', 1)
   await keyv.clear()
-  t.false(await keyv.has('user::1'))
+  t.deepEqual([await keyv.has('user::1'), await other.has('user::1')], [false, true])
 })
 
 test.serial('the keys and values keep their stored format', async (t) => {

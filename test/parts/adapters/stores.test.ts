@@ -42,7 +42,8 @@ async function writesOf(zk: Session, work: () => Promise<unknown>): Promise<numb
 test('a process that lags reads the newest login and the newest key', async (t) => {
   const [a, b, world] = await start(t)
   const [near, far] = [new SessionStore(a, '/logins'), new SessionStore(b, '/logins')]
-  const keyvOf = (zk: Session, sync?: boolean): Keyv => new Keyv(new KeyvStore(zk, '/k', { sync }))
+  const keyvOf = (zk: Session, consistency?: 'local'): Keyv =>
+    new Keyv(new KeyvStore(zk, '/k', { consistency }))
   await near.set('old', loginFor(HOUR_MS))
   t.like(await far.get('old'), { name: 'ada' })
   await world.partition([1], [2])
@@ -51,7 +52,7 @@ test('a process that lags reads the newest login and the newest key', async (t) 
     near.destroy('old'),
     keyvOf(a).set('k', 1),
   ])
-  t.is(await keyvOf(b, false).get('k'), undefined)
+  t.is(await keyvOf(b, 'local').get('k'), undefined)
   const reads = Promise.all([far.get('new'), far.get('old'), keyvOf(b).get('k')])
   await world.heal()
   t.like(await reads, [{ name: 'ada' }, null, 1])

@@ -96,7 +96,10 @@ const topic: Use = async (t, { one, two, cut }) => {
 }
 
 const adapters: Use = async (t, { one, two }) => {
-  const [mine, other] = [new KeyvStore(one, '/keyv'), new KeyvStore(two, '/keyv', { sync: false })]
+  const [mine, other] = [
+    new KeyvStore(one, '/keyv'),
+    new KeyvStore(two, '/keyv', { consistency: 'local' }),
+  ]
   await mine.set('key', 'value')
   t.is(await other.get('key'), 'value')
   await other.delete('key')

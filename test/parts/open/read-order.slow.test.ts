@@ -50,7 +50,7 @@ inBoth(test, 'peek sees the calls before it, and none after it', async (t, { one
   )
 })
 
-for (const consistency of [undefined, 'linearizable', 'local'] as const) {
+for (const consistency of [undefined, 'local'] as const) {
   const name = `an adapter's ${consistency ?? 'default'} read`
   const isLocal = consistency === 'local'
 
@@ -96,10 +96,9 @@ inBoth(test, 'a cache never returns the value from before a failed write', async
   t.not(value, 'old')
 })
 
-test('adapters refuse a consistency that is unknown, ambiguous or without effect', async (t) => {
+test('adapters refuse a consistency that is unknown or without effect', async (t) => {
   const { one } = await services(t, 'replicas')
   const refused = { code: 'BAD_ARGUMENTS', message: /consistency/ }
   t.throws(() => new SessionStore(Promise.resolve(one), 'a', { consistency: 1 as never }), refused)
-  t.throws(() => new KeyvStore(one, 'a', { consistency: 'local', sync: true }), refused)
   t.throws(() => new ThrottlerStore(one, 'a', { consistency: 'local' } as never), refused)
 })

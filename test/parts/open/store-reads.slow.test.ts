@@ -5,7 +5,6 @@ import { Store } from '../../../lib/recipes/index.js'
 import { ensemble } from '../../virtual-time.js'
 import { inBoth, services } from './support.js'
 
-const LINEARIZABLE = { consistency: 'linearizable' } as const
 const LOCAL = { consistency: 'local' } as const
 
 /** Passes a result on through many microtasks, as the layers of a framework do. */
@@ -14,7 +13,7 @@ async function throughLayers<T>(call: Promise<T>): Promise<T> {
   return call
 }
 
-for (const consistency of [undefined, 'linearizable', 'local'] as const) {
+for (const consistency of [undefined, 'local'] as const) {
   const name = consistency ?? 'default'
 
   inBoth(test, `a ${name} read sees no write that is called after it`, async (t, { one }) => {
@@ -80,21 +79,18 @@ for (const consistency of [undefined, 'linearizable', 'local'] as const) {
   })
 }
 
-for (const options of [{}, LINEARIZABLE]) {
-  const title = `results and events of one batch alternate: ${JSON.stringify(options)}`
-  inBoth(test, title, async (t, { world, one }) => {
-    const store = one.store<number>('s', options)
-    await store.set('a', 0)
-    const seen: string[] = []
-    store.onChange(({ value }) => seen.push(`event ${value}`))
-    for (let left = 2; left > 0; left--) {
-      void throughLayers(store.get('a')).then((value) => seen.push(`get ${value}`))
-      void store.add('a').then((value) => seen.push(`add ${value}`))
-    }
-    await world.until(() => seen.length === 6)
-    t.deepEqual(seen, ['get 0', 'event 1', 'add 1', 'get 1', 'event 2', 'add 2'])
-  })
-}
+inBoth(test, 'results and events of one batch alternate', async (t, { world, one }) => {
+  const store = one.store<number>('s')
+  await store.set('a', 0)
+  const seen: string[] = []
+  store.onChange(({ value }) => seen.push(`event ${value}`))
+  for (let left = 2; left > 0; left--) {
+    void throughLayers(store.get('a')).then((value) => seen.push(`get ${value}`))
+    void store.add('a').then((value) => seen.push(`add ${value}`))
+  }
+  await world.until(() => seen.length === 6)
+  t.deepEqual(seen, ['get 0', 'event 1', 'add 1', 'get 1', 'event 2', 'add 2'])
+})
 
 inBoth(test, 'a loop of local reads gets no value that an event has replaced', async (t, both) => {
   const store = both.one.store<number>('s', LOCAL)
@@ -110,7 +106,7 @@ inBoth(test, 'a loop of local reads gets no value that an event has replaced', a
 })
 
 inBoth(test, 'a linearizable read sees the earlier calls of its key', async (t, { one, two }) => {
-  const store = one.store<number>('s', LINEARIZABLE)
+  const store = one.store<number>('s')
   await two.store('s').set('a', 1)
   const reads = [store.get('a')]
   for (const write of [() => store.add('a'), () => store.clear(), () => store.add('a', 3)]) {
@@ -125,7 +121,7 @@ inBoth(test, 'a linearizable read sees the earlier calls of its key', async (t, 
 })
 
 inBoth(test, 'a linearizable read overtakes the writes of other keys', async (t, { one }) => {
-  const store = one.store('s', LINEARIZABLE)
+  const store = one.store('s')
   await store.set('a', 1)
   const writing = Promise.all(Array.from({ length: 6 }, () => store.set('b', 'x'.repeat(200_000))))
   t.is(await Promise.race([writing, store.get('a')]), 1)
@@ -154,7 +150,10 @@ test('a loop of local reads ends when its replica is killed', async (t) => {
 })
 
 inBoth(test, 'only local reads are answered during an outage', async (t, { world, one }) => {
-  const [local, linearizable] = [one.store('s', LOCAL), one.store('s', LINEARIZABLE)]
+  const [local, linearizable] = [
+    one.store('s', LOCAL),
+    one.store('s', { consistency: 'linearizable' }),
+  ]
   await local.set('a', 1)
   await world.partition([1], [2], [3])
   await t.throwsAsync(linearizable.get('a'), { any: true, name: 'TimeoutError' })
@@ -168,7 +167,7 @@ inBoth(test, 'only local reads are answered during an outage', async (t, { world
 test('a linearizable read without an answer ends when its session is closed', async (t) => {
   const { world, one } = await services(t, 'replicas')
   await world.partition([1], [2], [3])
-  const reading = one.store('s', LINEARIZABLE).get('a', { timeout: Infinity })
+  const reading = one.store('s').get('a', { timeout: Infinity })
   await world.advance(10)
   await one.zk.close()
   await t.throwsAsync(reading, { code: 'SESSION_CLOSED' })
@@ -197,7 +196,7 @@ inBoth(
   test,
   'a linearizable read stays between two updates, through a request and a drain',
   async (t, { one }) => {
-    const store = one.store<number>('s', LINEARIZABLE)
+    const store = one.store<number>('s')
     await store.set('k', 0)
     const add = () => store.update('k', (n = 0) => n + 1)
     const calls = Promise.all([add(), store.get('k'), add(), store.get('k')])
@@ -206,7 +205,7 @@ inBoth(
   },
 )
 
-inBoth(test, 'listings between writes share their unchanged values', async (t, { one }) => {
+inBoth(test, 'each listing between writes gets its own copy of the values', async (t, { one }) => {
   const store = one.store<number[]>('s')
   await Promise.all([store.set('same', [0]), store.set('k', [0])])
   const [first, , second] = await Promise.all([
@@ -222,7 +221,7 @@ inBoth(test, 'listings between writes share their unchanged values', async (t, {
       ['k', [1]],
     ],
   )
-  t.is(first[0]![1], second[0]![1])
+  t.not(first[0]![1], second[0]![1])
 })
 
 inBoth(test, 'no sync or lock overtakes the events that wait for a read', async (t, { one }) => {
@@ -247,7 +246,7 @@ inBoth(
   test,
   'the version of a value that its own batch overwrites is outdated',
   async (t, { one }) => {
-    const store = one.store<number>('s', { consistency: 'linearizable' })
+    const store = one.store<number>('s')
     await store.set('a', 0)
     for (const key of ['a', 'other']) {
       const [, entry] = await Promise.all([store.set('a', 1), store.entry('a'), store.set(key, 2)])
@@ -265,6 +264,8 @@ inBoth(test, 'a new listener gets no held event of an earlier change', async (t,
   recipe.on('change', ({ value }) => {
     if (value === 1) recipe.on('change', (change) => inner.push(change.value))
   })
+  // The first read waits for this write, and so for the batch with the additions.
+  void store.set('a', 0)
   const calls = [1, 2, 3].flatMap(() => [store.get('a'), store.add('a')])
   await calls[0]
   t.is(recipe.get('a'), 3)

@@ -1,7 +1,7 @@
 // Calls see the earlier writes of all processes, keep their order, and lose no data that `validate`
 // hides.
 import test from 'ava'
-import { Config, ConfigSet } from '../../../lib/recipes/index.js'
+import { Config, ConfigSet, Store } from '../../../lib/recipes/index.js'
 import { codeOf } from '../recipes/support.js'
 import { inBoth, schema, services } from './support.js'
 
@@ -222,13 +222,58 @@ inBoth(test, 'the function of an update can wait for a write of its key', async 
   t.true(one.zk.clock.mono() - begunAt < 400)
 })
 
-inBoth(test, 'a write behind an update precedes later requests', async (t, { one, two }) => {
+inBoth(test, 'other requests do not make a write overtake an update', async (t, { one }) => {
+  for (const store of [one.store<number>('s'), new Store<number>(one.zk, '/s')]) {
+    await store.set('k', 1)
+    const double = (): Promise<number> => store.update('k', (n = 0) => 2 * n)
+    const calls = Promise.all([double(), store.add('k'), double(), store.add('k')])
+    await one.topic('t').publish(1)
+    t.deepEqual(await calls, [2, 3, 6, 7])
+  }
+})
+
+inBoth(test, 'a listing shows the updates before it, and none after it', async (t, { one }) => {
+  const store = one.store<number>('s')
+  const put = (key: string): Promise<number> => store.update(key, () => 1)
+  const [, keys] = await Promise.all([
+    put('a'),
+    store.keys(),
+    put('b'),
+    store.delete('a'),
+    one.zk.sync(),
+  ])
+  t.deepEqual([keys, await store.keys()], [['a'], ['b']])
+})
+
+inBoth(test, 'a set of settings stays behind an update', async (t, { one }) => {
+  const settings = await one.settings('s', { initial: 1 })
+  for (const change of [(n: number) => 2 * n, async (n: number) => 2 * n]) {
+    await settings.set(1)
+    const calls = [
+      settings.update(change),
+      settings.set(5),
+      settings.update(change),
+      settings.set(7),
+    ]
+    await one.zk.sync()
+    t.deepEqual([...(await Promise.all(calls)), settings.value], [2, undefined, 10, undefined, 7])
+  }
+})
+
+inBoth(test, 'the function of an update can wait for a set of its settings', async (t, { one }) => {
+  const settings = await one.settings('s', { initial: 0 })
+  const change = async (n: number): Promise<number> => {
+    if (n === 0) await settings.set(5)
+    return n + 1
+  }
+  t.is(await settings.update(change), 6)
+})
+
+inBoth(test, 'a write behind an update takes effect at close', async (t, { one, two }) => {
   const store = one.store<number>('s')
   await store.set('k', 0)
-  for (const [n, request] of [() => one.zk.create('/done'), () => one.zk.close()].entries()) {
-    void store.update('k', (value) => value!)
-    void store.add('k')
-    await request()
-    t.is(await two.store('s').get('k'), n + 1)
-  }
+  void store.update('k', (value) => value!)
+  void store.add('k')
+  await one.zk.close()
+  t.is(await two.store('s').get('k'), 1)
 })

@@ -18,7 +18,7 @@ async function answer(request: Request): Promise<unknown> {
   }
   const { kind, key, consistency } = request
   const store =
-    consistency === 'default' ? plain : shared.store<number>('counters', { consistency })
+    consistency === 'linearizable' ? plain : shared.store<number>('counters', { consistency })
   return kind === 'add' ? store.add(key) : ((await store.get(key)) ?? 0)
 }
 

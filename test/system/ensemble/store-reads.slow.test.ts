@@ -15,7 +15,7 @@ import type { Request } from './store-reads-program.js'
 const KILLS = Number(process.env['STORE_READS_KILLS'] ?? 2)
 const WRITES_BETWEEN_KILLS = 60
 const KEYS = ['a', 'b']
-const CONSISTENCIES: readonly Consistency[] = ['default', 'linearizable', 'local']
+const CONSISTENCIES: readonly Consistency[] = ['linearizable', 'local']
 
 /** A process that runs store-reads-program.ts. */
 class StoreProcess {
@@ -70,7 +70,7 @@ class Counters {
     const loop = async (key: string): Promise<void> => {
       for (let count = 0; count < WRITES_BETWEEN_KILLS; count += 1) {
         const writer = processes[Math.floor(Math.random() * processes.length)]!
-        await this.#check(writer, 'add', key, CONSISTENCIES[count % 3]!)
+        await this.#check(writer, 'add', key, CONSISTENCIES[count % 2]!)
         onWrite?.(count)
         await Promise.all(
           processes.flatMap((reader) =>

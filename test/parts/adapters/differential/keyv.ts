@@ -68,8 +68,7 @@ function entryOf(random: Random, plan: Plan): Entry {
 async function entriesOf(keyv: Foreign): Promise<[string, unknown][]> {
   const entries: [string, unknown][] = []
   for await (const entry of keyv.iterator()) entries.push(entry)
-  // Intended: without a namespace, Keyv 6 also lists the keys of the other namespaces.
-  return entries.filter(([key]) => keyv.namespace !== undefined || !/^a(:b)?::/.test(key))
+  return entries
 }
 
 async function perform(keyv: Foreign, call: Call): Promise<unknown> {
@@ -113,8 +112,12 @@ function libraryOf(Class: Foreign): Library<Settings, Call> {
     }),
     async open(settings, _, target) {
       const caches = NAMESPACES.map((namespace) => {
+        // Without a namespace, Keyv 6 would list and clear the other keys at its path.
+        const suffix = Class !== Keyv && namespace === undefined ? '-plain' : ''
         // Intended: with eviction, a write moves its key to the end of `iterator`.
-        const store = target ? new KeyvStore(target.zk, target.path, { evict: false }) : new Map()
+        const store = target
+          ? new KeyvStore(target.zk, target.path + suffix, { evict: false })
+          : new Map()
         return new Class({ ...settings, store, namespace, throwOnErrors: true })
       })
       return async (call) => {

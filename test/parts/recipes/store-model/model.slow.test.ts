@@ -20,7 +20,6 @@ for (const [name, publishes, seeds] of [
       for (const [situation, count] of Object.entries(counts)) if (count > 0) reached.add(situation)
     }
     t.true(reached.has('compactions'))
-    t.is(reached.has('default reads without a message'), publishes)
     t.is(reached.has('linearizable reads without a message'), publishes)
   })
 }

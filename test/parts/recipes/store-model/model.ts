@@ -3,7 +3,7 @@
  * read must and must not see. It imports nothing from the library.
  */
 
-export type Consistency = 'default' | 'linearizable' | 'local'
+export type Consistency = 'linearizable' | 'local'
 
 export interface Row {
   readonly value: number
@@ -77,14 +77,12 @@ export function isFresh({ kind, consistency }: Read): boolean {
 
 /** True if two calls of a process take effect in their order, also without `await`. */
 export function keepsOrder(first: Read | Write, second: Read | Write): boolean {
-  // The manual says to await an `update` before a call that must follow it.
-  if (first.kind === 'update' || first.kind === 'change') return false
   const sharesKey = overlaps(first.key, second.key)
+  // Only an update's write has to precede later calls, and each attempt is a call of its own.
+  if (first.kind === 'change') return false
   if (second.kind === 'update') return sharesKey
   if (second.kind === 'change') return sharesKey && !isRead(first)
   if (isRead(second) && second.consistency === 'local') return false
-  if ([first, second].filter(isRead).every(({ consistency }) => consistency === 'default'))
-    return true
   if (!isRead(first) || !isRead(second)) return sharesKey
   // Two reads that wait for different writes can overtake each other.
   return first.consistency === second.consistency && first.key === second.key

@@ -18,7 +18,7 @@ import type { Consistency } from './model.js'
 import { replay } from './replay.js'
 import { Workload, nameOf } from './workload.js'
 
-const CONSISTENCIES: readonly Consistency[] = ['default', 'linearizable', 'local']
+const CONSISTENCIES: readonly Consistency[] = ['linearizable', 'local']
 /** The time of all wall clocks when the run begins. */
 const START = 1_700_000_000_000
 /** All users begin their calls at the multiples of this time, so that few calls overlap often. */
@@ -41,7 +41,6 @@ export const storeModelProperty: Property<Coordinator> = {
 class StoreSubject implements Subject<Coordinator> {
   readonly counts = {
     compactions: 0,
-    'default reads without a message': 0,
     'linearizable reads without a message': 0,
   }
   readonly #trial: Trial

@@ -26,15 +26,14 @@ export class Workload {
     this.#history = history
     this.#dice = dice
     this.#stores = {
-      default: shared.store<number>('model'),
-      linearizable: shared.store<number>('model', { consistency: 'linearizable' }),
+      linearizable: shared.store<number>('model'),
       local: shared.store<number>('model', { consistency: 'local' }),
     }
   }
 
   listen(): void {
     const [history, caller] = [this.#history, this.#caller]
-    this.#stores.default.onChange((change) =>
+    this.#stores.linearizable.onChange((change) =>
       history.events.push({ ...change, caller, step: history.now().step }),
     )
   }

@@ -5,7 +5,7 @@ import { Deferred } from '../../../../lib/app/api/deferred.js'
 import { ReadPauses } from '../../../../lib/recipes/store/local-reads.js'
 import { PendingKeys } from '../../../../lib/recipes/store/pending-keys.js'
 import { ReadRound } from '../../../../lib/recipes/store/read-round.js'
-import { ALL_KEYS, UpdateOrder } from '../../../../lib/recipes/store/update-order.js'
+import { ALL_KEYS, UpdateOrder } from '../../../../lib/recipes/common/update-order.js'
 import { errorWith, fakeSession } from '../fake-session.js'
 
 test('a read waits for the earlier writes of its key and for clear, but not for later ones', async (t) => {
@@ -76,63 +76,38 @@ test('after 250 local reads, results and errors wait for the event loop', async 
   }
 })
 
-test('behind an update, another request starts only the calls that it must not overtake', async (t) => {
-  // A call is a write, an update, a read or a linearizable read, of a key or of all keys.
-  // The bars stand for another request, and for the end of an earlier update of `a`.
+test('a call waits only for the earlier updates of its key', async (t) => {
+  // A call is an update or another call, of a key or of all keys. The bar stands for the end of an
+  // earlier update of `a`, and `.` for the end of a later update.
   const rows = [
-    ['wa ub ua', 'ub | wa ua |'],
-    ['w* ub', '| w* ub |'],
-    ['ra', '| ra |'],
-    ['la ua ub', 'ub | | la ua'],
-    ['l* ub', '| | l* ub'],
-    ['la wb', '| wb | la'],
-    ['la ua wa', '| la ua wa |'],
-    ['l* wb', '| l* wb |'],
-    ['la lb w*', '| la lb w* |'],
-    ['la wa ua', '| la wa ua |'],
+    ['ca ub cb ua', 'ub . cb | ca ua .'],
+    ['ua ca', 'ua . | ca'],
+    ['ca ua ua ca', '| ca ua ua . . ca'],
+    ['ca ua ca cb', 'cb | ca ua . ca'],
+    ['c* ub cb cc', '| c* ub cc . cb'],
+    ['ca ua c* cb', '| ca ua . c* cb'],
+    ['c* ua ca c* ca', '| c* ua . ca c* ca'],
   ] as const
   for (const [calls, expected] of rows) {
     const events: string[] = []
-    const holders = new Set<() => void>()
-    const held = {
-      hold: (start: () => void) => holders.add(start),
-      release: (start: () => void) => holders.delete(start),
-      submitAll: () => undefined,
-    }
     const order = new UpdateOrder(
-      fakeSession({ jobs: { begin: () => () => events.push('idle') } }, { held }),
+      fakeSession({ jobs: { begin: () => () => events.push('idle') } }),
       '/s',
       () => undefined,
     )
     const first = new Deferred<void>()
     void order.update('a', undefined, () => first.promise)
-    t.deepEqual(
-      [
-        order.hasCallsOf('a'),
-        order.hasCallsOf('b'),
-        order.hasCallsOf(ALL_KEYS),
-        order.mustWait('b'),
-      ],
-      [true, false, true, false],
-    )
     for (const call of calls.split(' ')) {
-      const [kind, name] = [call[0], call[1]!]
-      const key = name === '*' ? ALL_KEYS : name
+      const key = call[1]!
       const run = async (): Promise<number> => events.push(call)
-      if (kind === 'u') void order.update(name, undefined, run)
-      else if (kind === 'w') void order.write(key, undefined, run)
-      else void order.read(key, kind === 'l', undefined, run)
+      if (call[0] === 'u')
+        void order.update(key, undefined, () => run().then(() => events.push('.')))
+      else void order.call(key === '*' ? ALL_KEYS : key, undefined, run)
     }
-    t.deepEqual([order.mustWait('c'), order.hasCallsOf('b')], [true, /[b*]/.test(calls)])
     await turn()
-    events.push('|')
-    for (const start of holders) start()
     events.push('|')
     first.resolve()
     await turn()
-    t.deepEqual(
-      [events.join(' '), holders.size, order.hasCallsOf('a')],
-      [`${expected} idle`, 0, false],
-    )
+    t.is(events.join(' '), `${expected} idle`)
   }
 })

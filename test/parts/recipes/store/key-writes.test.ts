@@ -216,23 +216,22 @@ test('a client renames a batch once if the server has no more sequence numbers',
 
 test('reads share one sync, and need none behind a batch that was written', async (t) => {
   const { world, zk, store, keys, faults } = await start(t)
-  const linearizable = new Store(zk, '/s', { consistency: 'linearizable' })
   const sent: string[] = []
   let isSynced = true
   override(zk.patient, { sync: async () => void sent.push('sync') })
   override(zk.scope, { syncUnordered: async () => sent.push('unordered') > 0 && isSynced })
   const get = (signal?: AbortSignal): Promise<unknown> =>
-    linearizable.read('k', (each) => each.get('k'), { signal })
+    store.read('k', (each) => each.get('k'), { signal })
   const syncsOf = async (...calls: unknown[]): Promise<string> => {
     await Promise.allSettled([...calls, world.advance(50)])
     t.false(keys.reads.isBusy || keys.writes.isBusy)
     return sent.splice(0).join(' ')
   }
-  t.is(await syncsOf(store.ready(), store.ready()), 'sync')
-  t.is(await syncsOf(store.add('k'), store.ready(), linearizable.ready()), '')
+  t.is(await syncsOf(store.ready(), store.ready()), 'unordered')
+  t.is(await syncsOf(store.add('k'), store.ready(), store.ready()), '')
   faults.push('NO_AUTH')
   t.is(await syncsOf(store.add('k'), store.ready()), 'sync')
-  t.is(await syncsOf(get(), get(), linearizable.ready()), 'unordered')
+  t.is(await syncsOf(get(), get(), store.ready()), 'unordered')
   t.is(await syncsOf(store.add('k'), get()), 'unordered')
   const abort = new AbortController()
   const aborted = get(abort.signal)
