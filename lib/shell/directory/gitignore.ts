@@ -21,6 +21,7 @@ const NAMES = [
   'recovering-??????/',
   ...[
     'db.witness',
+    'db-wal.kept',
     'db-wal.stale',
     'db.damaged*',
     'db.replaced-*',

@@ -24,6 +24,7 @@ import {
   inspectHeader,
   isThere,
   openDatabase,
+  putKeptWalBack,
   setWalAside,
   walFramesOf,
   walPathOf,
@@ -77,13 +78,17 @@ export interface Opened {
 export function openIncarnation(options: OpeningOptions): Opened {
   const { path } = options
   if (!isThere(path)) create(options, '', undefined)
+  putKeptWalBack(path)
   // Look for the WAL before the first attempt to open, because a failed attempt may move the WAL
   // into the database and delete it.
   const hadWal = hasWal(path)
   let finding = ''
   for (let attempt = 0; ; attempt += 1) {
     try {
-      if (attempt > 0) readWhole(path)
+      if (attempt > 0) {
+        putKeptWalBack(path)
+        readWhole(path)
+      }
       return open(options, hadWal)
     } catch (thrown) {
       const error = damageOf(thrown)
@@ -162,8 +167,11 @@ function open(options: OpeningOptions, hadWal: boolean): Opened {
       contents: begin(options, database, ackedGeneration, contents),
     }
   } catch (error) {
-    ackedGeneration?.close()
-    closeUnused(path, database)
+    try {
+      ackedGeneration?.close()
+    } finally {
+      closeUnused(path, database)
+    }
     throw error
   }
 }

@@ -1,8 +1,8 @@
 /** After one bit has flipped anywhere, no replica ever serves data that was not written. */
-import { readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
+import { readFileSync, renameSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
-import { PAGE_BYTES } from '../../../lib/shell/storage/database-file.js'
+import { PAGE_BYTES, closeUnused, openDatabase } from '../../../lib/shell/storage/database-file.js'
 import { Random } from '../../../lib/core/base/random.js'
 import { makeZxid } from '../../../lib/core/protocol/zxid.js'
 import type { Recovered } from '../../../lib/core/replica/load.js'
@@ -124,6 +124,23 @@ test('a refused opening after a crash loses no data', (t) => {
   t.is(recovered.damage, undefined)
   t.is(recovered.entries.length, ENTRIES)
   storage.close()
+})
+
+test('a write-ahead log that a refused opening could not put back is replayed', (t) => {
+  const crashed = crash(t, temporaryDirectory(t))
+  renameSync(join(crashed, '1.db-wal'), join(crashed, '1.db-wal.kept'))
+  const storage = sqliteIn(crashed)
+  const { damage, entries } = storage.open()
+  storage.close()
+  t.deepEqual([damage, entries.length], [undefined, ENTRIES])
+})
+
+test('an unused database is closed even if its files cannot be examined', (t) => {
+  const crashed = crash(t, temporaryDirectory(t))
+  const database = openDatabase(join(crashed, '1.db'))
+  // Every call on a name of this length fails.
+  t.throws(() => closeUnused(join(crashed, 'x'.repeat(300)), database), { code: 'ENAMETOOLONG' })
+  t.false(database.open)
 })
 
 test('a missing or empty write-ahead log is valid', (t) => {
