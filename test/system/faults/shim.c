@@ -7,9 +7,10 @@
  *   SYNC_IS_SLOW_WHILE=file        every sync takes the time that the file states
  *   SHIM_ROOT=dir, SHIM_LOG=file   the process may give commands, by `access("/shim/COMMAND")`:
  *
- *   count CALL TARGET N ERRNO MS CACHED   Logs each call as "CALL TARGET". The N-th one of this kind
- *       fails. For MS milliseconds, CALL then fails on every target, and with EMFILE so does every
- *       call that makes a descriptor. A failure is logged with a leading "!".
+ *   count CALL TARGET N ERRNO MS CACHED NEXT   Logs each call as "CALL TARGET". The N-th one of this
+ *       kind fails. For MS milliseconds, CALL then fails on every target, and with EMFILE so does every
+ *       call that makes a descriptor. The NEXT-th later call on the disk fails with EIO, or with -1
+ *       each one for MS milliseconds. A failure is logged with a leading "!".
  *   stop      Stops counting. A failure that has begun lasts its time.
  *   slow MS   Every sync takes this long.
  *   evict     The bytes of failed syncs leave the cache.
@@ -76,7 +77,7 @@ static int path_of(int fd, char *path) {
 static pthread_mutex_t plan_lock = PTHREAD_MUTEX_INITIALIZER;
 static struct {
   char call[NAME_BYTES], target[NAME_BYTES];
-  int left, error, ms, is_cached, is_counting, slow_ms;
+  int left, error, ms, is_cached, next, has_next, has_struck, is_counting, slow_ms;
   long long until_ms;
 } plan;
 /* Set from the first `count` or `slow` until `reset`. */
@@ -89,6 +90,12 @@ static int makes_descriptor(const char *call) {
   return 0;
 }
 
+static int is_on_disk(const char *call, const char *target) {
+  static const char *others[] = {"lock", "socket", "bind", "listen", "connect", "accept", "send", "receive", "getifaddrs", "epoll_create", "thread", NULL};
+  for (const char **each = others; *each; each++) if (!strcmp(call, *each)) return 0;
+  return !begins(target, "proc/");
+}
+
 static int is_armed(void) { return root != NULL && (plan.is_counting || now_ms() < plan.until_ms); }
 
 /* Counts a call. If it must fail, this sets errno and returns 1. */
@@ -98,6 +105,11 @@ static int fails(const char *call, const char *target) {
   int is_same = !strcmp(call, plan.call), error = plan.error;
   int is_first = plan.is_counting && is_same && !strcmp(target, plan.target) && --plan.left == 0;
   int is_later = now_ms() < plan.until_ms && (is_same || (error == EMFILE && makes_descriptor(call)));
+  if (plan.has_struck && plan.next != 0 && is_on_disk(call, target)) {
+    is_later = plan.next < 0 ? now_ms() < plan.until_ms : --plan.next == 0;
+    error = EIO;
+  }
+  plan.has_struck |= is_first;
   if (is_first && plan.ms > 0) plan.until_ms = now_ms() + plan.ms;
   if (plan.is_counting || is_later) {
     char line[3 * NAME_BYTES];
@@ -154,8 +166,8 @@ static ino_t inode_of(int fd) {
   return RAW(SYS_fstat, fd, &found) == 0 && S_ISREG(found.st_mode) ? found.st_ino : 0;
 }
 
-/* Pages are tracked only if a sync is going to fail. */
-static int is_tracking(void) { return root != NULL && !strcmp(plan.call, "sync"); }
+/* Pages are tracked only if a sync may fail. */
+static int is_tracking(void) { return root != NULL && (!strcmp(plan.call, "sync") || plan.has_next); }
 
 /* NULL unless the descriptor is that of an ordinary file below the root. */
 static struct file *file_of(int fd) {
@@ -254,7 +266,10 @@ static int obey(const char *command) {
   pthread_mutex_lock(&plan_lock);
   if (log_fd < 0) log_fd = RAW(SYS_openat, AT_FDCWD, getenv("SHIM_LOG"), O_WRONLY | O_APPEND | O_CREAT, 0600);
   root = getenv("SHIM_ROOT");
-  if (sscanf(command, "count %127s %127s %d %d %d %d", plan.call, plan.target, &plan.left, &plan.error, &plan.ms, &plan.is_cached) == 6) plan.is_counting = 1;
+  if (sscanf(command, "count %127s %127s %d %d %d %d %d", plan.call, plan.target, &plan.left, &plan.error, &plan.ms, &plan.is_cached, &plan.next) == 7) {
+    plan.is_counting = 1;
+    plan.has_next = plan.next != 0;
+  }
   sscanf(command, "slow %d", &plan.slow_ms);
   if (!strcmp(command, "stop")) plan.is_counting = 0;
   if (!strcmp(command, "evict")) for (struct file *file = files; file != NULL; file = file->next) evict(file);

@@ -57,6 +57,8 @@ const commands = {
     await session().setData('/', '')
   },
   backup: async (file: string): Promise<number> => (await admin.backup(session(), file)).zxid,
+  restore: async ({ file, dir }: { file: string; dir: string }): Promise<void> =>
+    void (await admin.restore(file, dir, { afterToken: 0 })),
   checkBackup: async (file: string): Promise<number> => (await admin.checkBackup(file)).zxid,
   status: () => ({
     failure: failure === undefined ? undefined : describe(failure),

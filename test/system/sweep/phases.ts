@@ -5,9 +5,15 @@ import type { Trial } from './trial.js'
 export interface Phase {
   /** True if the phase begins without any files. */
   readonly isEmpty?: true
+  /** True if the subject has an archive. */
+  readonly hasArchive?: true
+  /** True if the phase needs a subject that is the only voter. */
+  readonly isAlone?: true
   /** Runs before the calls are counted. */
   readonly before?: (trial: Trial) => Promise<unknown>
   readonly during: (trial: Trial) => Promise<unknown>
+  /** Runs when the fault has ended. */
+  readonly after?: (trial: Trial) => Promise<unknown>
   /** Calls that the phase must make. Otherwise it no longer does what its name says. */
   readonly makes: RegExp
 }
@@ -91,6 +97,39 @@ export const PHASES = {
     makes: /^accept/,
   },
   close: { before: joinSubject, during: (trial) => trial.close(), makes: /^close N.db/ },
+  restore: {
+    isAlone: true,
+    async before(trial) {
+      await joinSubject(trial)
+      await trial.backUp()
+      await trial.close()
+      trial.loseDirectory()
+    },
+    during: (trial) => trial.mayReject(trial.restore()),
+    // A restore that has failed must not be in the way of the next one.
+    after: async (trial) => trial.hasRejected && (await trial.restore()),
+    makes: /^read state.backup/,
+  },
+  /** If `close` resolves, the archive alone must have every write. */
+  'archive-save': {
+    isAlone: true,
+    hasArchive: true,
+    before: joinSubject,
+    during: (trial) => trial.close(),
+    after: async (trial) => trial.hasRejected || trial.loseDirectory(),
+    makes: /^sync .*backup/,
+  },
+  'archive-restore': {
+    isAlone: true,
+    hasArchive: true,
+    async before(trial) {
+      await joinSubject(trial)
+      await trial.close()
+      trial.loseDirectory()
+    },
+    during: start,
+    makes: /^read .*backup/,
+  },
 } satisfies Record<string, Phase>
 
 export type PhaseName = keyof typeof PHASES

@@ -13,12 +13,16 @@ import { faultsOf } from './faults.js'
 import type { Fault } from './faults.js'
 import { LAYOUTS, Lane } from './lane.js'
 import { PHASES } from './phases.js'
-import type { PhaseName } from './phases.js'
+import type { Phase, PhaseName } from './phases.js'
 import { DISKS, Trial } from './trial.js'
 import type { Outcome, Scene } from './trial.js'
 
 export const SCENES: readonly string[] = LAYOUTS.flatMap((layout) =>
-  DISKS.flatMap((disk) => Object.keys(PHASES).map((phase) => `${layout},${disk},${phase}`)),
+  DISKS.flatMap((disk) =>
+    Object.entries<Phase>(PHASES)
+      .filter(([, { isAlone }]) => layout === 'shared' || !isAlone)
+      .map(([phase]) => `${layout},${disk},${phase}`),
+  ),
 )
 
 export interface SweepOptions {
@@ -55,7 +59,9 @@ export class Sweep {
   /** Returns the names of the scene's trials. See `faultsOf` for `isExhaustive`. */
   async trialsOf(scene: string, isExhaustive: boolean): Promise<string[]> {
     const { calls } = await this.#withoutFault(scene)
-    return faultsOf(calls, isExhaustive).map(
+    // What follows a fault of the disk depends neither on the links nor on the disk's speed.
+    const hasPairs = isExhaustive || scene.startsWith('shared,quick,')
+    return faultsOf(calls, isExhaustive, hasPairs).map(
       ({ call, target, nth, error, duration }) =>
         `${scene},${call},${target},${nth},${error},${duration}`,
     )

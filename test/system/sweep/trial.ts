@@ -2,16 +2,17 @@
  * One trial: the subject goes through a phase while a fault strikes. Afterwards these must hold:
  *
  * - Its process lives, and no call hangs.
- * - Only a start, a backup and `close` may reject, with a code, and the error names the cause.
+ * - Only a start, a backup, a restore and `close` may reject, with a code and the cause.
  * - When the fault has ended, the replica takes writes again by itself.
  * - It has no more files, sockets and watches than without the fault, and none after `close`.
  * - Its database is intact and has every resolved write, also after the bytes of failed syncs have
  *   left the cache. A backup that has resolved is intact.
  */
+import { mkdirSync, rmSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { recoverState } from '../../../lib/app/tools/inspect.js'
 import { eventually, pause } from '../../support.js'
-import { LASTING_MS, commandOf, namesCause } from './faults.js'
+import { LASTING_MS, commandOf, isLasting, namesCause } from './faults.js'
 import type { Fault } from './faults.js'
 import { OLD_NAMES } from './lane.js'
 import type { Lane, Layout } from './lane.js'
@@ -46,6 +47,8 @@ export class Trial {
   readonly lane: Lane
   readonly layout: Layout
   readonly disk: Scene['disk']
+  /** True if a call has rejected because of the fault. */
+  hasRejected = false
   readonly #phase: Phase
   readonly #fault: Fault | undefined
   readonly #resolved: string[]
@@ -75,6 +78,7 @@ export class Trial {
     let violation: string | undefined
     try {
       await lane.prepare(this.layout, !this.#phase.isEmpty)
+      if (this.#phase.hasArchive) mkdirSync(join(lane.root, 'archive'))
       await this.#run(usual)
       violation = this.#poorError
     } catch (error) {
@@ -91,7 +95,9 @@ export class Trial {
   }
 
   async join(member: Member): Promise<void> {
-    await member.call('join', this.lane.optionsOf(this.layout, member === this.lane.peer ? 2 : 1))
+    const options = this.lane.optionsOf(this.layout, member === this.lane.peer ? 2 : 1)
+    const archive = this.#phase.hasArchive && join(this.lane.root, 'archive')
+    await member.call('join', { ...options, archive })
     if (member === this.lane.subject) this.#isJoined = true
   }
 
@@ -107,6 +113,15 @@ export class Trial {
     if (await this.mayReject(this.lane.subject.call('backup', backup.file))) this.#backup = backup
   }
 
+  async restore(): Promise<void> {
+    const { dir } = this.lane.optionsOf(this.layout)
+    await this.lane.subject.call('restore', { file: this.#backup!.file, dir })
+  }
+
+  loseDirectory(): void {
+    rmSync(this.lane.optionsOf(this.layout).dir, { recursive: true })
+  }
+
   async close(): Promise<void> {
     this.#isJoined = false
     await this.mayReject(this.lane.subject.call('close'))
@@ -119,6 +134,7 @@ export class Trial {
       return true
     } catch (error) {
       if (!(error instanceof Rejection) || this.#fault === undefined) throw error
+      this.hasRejected = true
       if (!namesCause(error.message, this.#fault))
         this.#poorError = `the error lacks a code or its cause: ${error.message}`
       return false
@@ -162,10 +178,12 @@ export class Trial {
     await subject.call('shim', commandOf(this.#fault))
     await this.#phase.during(this)
     await subject.call('shim', 'stop')
-    if (this.#fault?.duration === 'lasting' && this.hasCalled(/^!/)) await pause(LASTING_MS)
+    if (this.#fault !== undefined && isLasting(this.#fault) && this.hasCalled(/^!/))
+      await pause(LASTING_MS)
     if (this.#fault === undefined && !this.hasCalled(this.#phase.makes))
       throw new Error(`the phase has made no call like ${this.#phase.makes}`)
     await subject.call('shim', 'slow 0')
+    await this.#phase.after?.(this)
   }
 
   async #checkRunning(usual: Outcome | undefined): Promise<void> {
