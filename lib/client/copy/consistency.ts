@@ -59,6 +59,15 @@ export class Consistency {
     return area.isLoaded && !this.#inexact.has(area)
   }
 
+  /**
+   * True if the latest round was the first to miss a snapshot of a subtree. The next round begins
+   * between two txns, so it usually finds one.
+   */
+  get hasFirstMiss(): boolean {
+    for (const { misses } of this.#inexact.values()) if (misses === 1) return true
+    return false
+  }
+
   /** Adds the atomic read, if one is due. Call this before any other read is added to the round. */
   onBegin(round: Round, tree: CopiedTree, { unread }: PendingChanges): void {
     for (const [area, { misses, busy }] of this.#inexact) {

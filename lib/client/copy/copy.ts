@@ -16,7 +16,7 @@
  *    before an earlier change of another.
  * 3. A round reads only what was known when it began, and what its listings find. So no stream of
  *    writes keeps it from ending. `whenCurrent` waits for two rounds at most, if the connection
- *    lasts.
+ *    lasts, and for one more if an atomic subtree has just ceased to be exact.
  * 4. While `isExact` is true, the names and data of an atomic subtree are those of one moment
  *    between two txns (consistency.ts). It turns true when the writes to that subtree pause for a
  *    round trip. It also does so under steady writes that only create znodes, or that only change
@@ -312,8 +312,10 @@ export class Copy {
   }
 
   #callWaiting(): void {
+    // A store shows its changes only in an exact subtree, and the callbacks must not overtake them.
+    const shown = this.#rounds - (this.#consistency.hasFirstMiss ? 1 : 0)
     for (let next; (next = this.#waiting.first) !== undefined;) {
-      if (next.round > this.#rounds && this.#hasWork) return
+      if (next.round > shown && this.#hasWork) return
       this.#waiting.shift()
       next.callback()
     }

@@ -54,3 +54,25 @@ inBoth(
     }
   },
 )
+
+inBoth(
+  test,
+  'a sync does not overtake a store’s event when another write follows closely',
+  async (t, { world, one }) => {
+    const prices = one.store('prices')
+    let seen: string[] = []
+    await prices.set('tea', 0)
+    prices.onChange(() => void seen.push('tea'), { key: 'tea' })
+    for (let round = 1; round <= 30; round += 1) {
+      await world.advance(100)
+      seen = []
+      await Promise.all([
+        prices.set('tea', round),
+        one.zk.sync().then(() => seen.push('sync')),
+        prices.set('milk', round),
+        one.zk.sync(),
+      ])
+      t.deepEqual(seen, ['tea', 'sync'], `round ${round}`)
+    }
+  },
+)
