@@ -120,3 +120,20 @@ for (const kind of ['shared', 'session']) {
     t.deepEqual([one.zk.state, waiting, running], ['closed', 0, 0])
   })
 }
+
+inBoth(
+  test.serial,
+  'a listener can await a drain in a program that formats its stack traces',
+  async (t, { one }) => {
+    const original: unknown = Reflect.get(Error, 'prepareStackTrace')
+    const format = (error: Error): string => error.message
+    t.teardown(() => void Reflect.set(Error, 'prepareStackTrace', original))
+    Reflect.set(Error, 'prepareStackTrace', format)
+    const drained = new Deferred<boolean>()
+    one.store('s').onChange(async () => drained.resolve(await one.drain()))
+    await one.store('s').set('a', 1)
+    t.true(await drained.promise)
+    t.is(Reflect.get(Error, 'prepareStackTrace'), format)
+  },
+  1,
+)

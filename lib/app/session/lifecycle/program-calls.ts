@@ -101,12 +101,23 @@ export class ProgramCalls {
   /** The calls that await the running async function, directly or not. */
   #callers(): ProgramCall[] {
     if (this.#running.size === 0) return []
-    const { stackTraceLimit } = Error
-    // `Error` may be frozen.
-    Reflect.set(Error, 'stackTraceLimit', Infinity)
-    const trace = new Error()
-    Reflect.set(Error, 'stackTraceLimit', stackTraceLimit)
-    return (String(trace.stack).match(NAMES) ?? []).flatMap((name) => this.#running.get(name) ?? [])
+    return (stackTrace().match(NAMES) ?? []).flatMap((name) => this.#running.get(name) ?? [])
+  }
+}
+
+/** Returns the whole stack trace, however the program has configured its own traces. */
+function stackTrace(): string {
+  const settings = {
+    stackTraceLimit: Infinity,
+    prepareStackTrace: (_error: Error, frames: readonly unknown[]) => frames.join('\n'),
+  }
+  const originals = Object.keys(settings).map((key) => [key, Reflect.get(Error, key)] as const)
+  // `Error` may be frozen.
+  for (const [key, value] of Object.entries(settings)) Reflect.set(Error, key, value)
+  try {
+    return String(new Error().stack)
+  } finally {
+    for (const [key, value] of originals) Reflect.set(Error, key, value)
   }
 }
 
