@@ -137,3 +137,20 @@ inBoth(
   },
   1,
 )
+
+inBoth(
+  test,
+  'a job that awaits a drain learns that another job was cut off',
+  async (t, { world, one }) => {
+    const drained = new Deferred<boolean>()
+    const shutDown = async (): Promise<void> => {
+      await world.advance(100)
+      drained.resolve(await one.drain({ timeout: 1000 }))
+    }
+    await Promise.all([one.queue('q').put(1), one.queue('q').put(2)])
+    // The second job waits for the lock until the session is closed.
+    one.queue('q').work(() => one.lock('l', shutDown), { concurrency: 2 })
+    t.false(await drained.promise)
+  },
+  1,
+)

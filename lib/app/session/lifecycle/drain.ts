@@ -8,7 +8,7 @@ import type { Jobs } from './jobs.js'
 import type { Clock } from './port.js'
 import { TIMEOUT_MS_MAX } from './session-chain.js'
 import { warn } from '../../api/warning.js'
-import { ignoring, SESSION_ENDED } from '../../api/ignored-errors.js'
+import { ignore, SESSION_ENDED } from '../../api/ignored-errors.js'
 import { Log } from '../../api/log.js'
 import { sessionName } from '../../api/session-name.js'
 import type { SessionState } from './session-events.js'
@@ -68,21 +68,34 @@ export function drain(
   if (log.isEnabled) log.debug('%s drains for up to %d ms', sessionName(session.id), timeoutMs)
   const drained = closeAfterJobs(session, timeoutMs, jobs, hasUnsettled)
   jobs.drain(drained)
-  return jobs.calls.outcomeOf(jobs, drained, () => drainForJob(session, jobs))
+  return jobs.calls.outcomeOf(jobs, drained, () => drainForJob(session, jobs, drained))
 }
 
 /**
  * The end of a drain for a job that awaits it, once the other jobs have returned. The caller may
  * exit then, so their outcomes and the called writes are stored first.
  */
-async function drainForJob(session: Drainable, jobs: Jobs): Promise<boolean> {
+async function drainForJob(
+  session: Drainable,
+  jobs: Jobs,
+  drained: Promise<boolean>,
+): Promise<boolean> {
   await jobs.writesEnded()
   // A worker sends the outcomes of a turn together.
   await new Promise<void>((resolve) => session.clock.afterTurn(resolve))
-  await session.patient
-    .sync()
-    .catch(ignoring('await the last requests of a drain', SESSION_ENDED, 'OUTCOME_UNKNOWN'))
-  return true
+  // If the session has ended, it may have cut the other jobs off.
+  return (await awaitRequests(session)) || drained
+}
+
+/** Resolves with false if the session ends before its earlier requests are answered. */
+async function awaitRequests(session: Drainable): Promise<boolean> {
+  try {
+    await session.patient.sync()
+    return true
+  } catch (error) {
+    ignore(error, 'await the last requests of a drain', SESSION_ENDED, 'OUTCOME_UNKNOWN')
+    return false
+  }
 }
 
 async function closeAfterJobs(
@@ -138,9 +151,6 @@ async function finished(
     await jobs.idle()
     if (log.isEnabled && hasUnsettled())
       log.debug('%s waits for its unsettled requests', sessionName(session.id))
-    if (hasUnsettled())
-      await session.patient
-        .sync()
-        .catch(ignoring('await the last requests of a drain', SESSION_ENDED, 'OUTCOME_UNKNOWN'))
+    if (hasUnsettled()) await awaitRequests(session)
   } while (jobs.size > 0)
 }
