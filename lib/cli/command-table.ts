@@ -52,7 +52,7 @@ const QUERY_DIRECTORY: OptionTable = {
 }
 
 const AFTER_TOKEN: OptionTable = {
-  'after-token': { value: 'N', help: 'the greatest fencing token seen; new ones will be greater' },
+  'after-token': { value: 'N|none', help: 'required: the greatest fencing token seen anywhere' },
 }
 
 /** Flags of `serve` for its gateway, the server that ZooKeeper's clients connect to. */
@@ -168,7 +168,7 @@ with permission to write /zookeeper/config, and users with access to a member’
   },
   {
     name: 'recover',
-    usage: '[--dir DIR] --id N --lost ID,ID,…',
+    usage: '[--dir DIR] --id N --lost ID,ID,… --after-token N|none',
     summary: 'make a new ensemble from one member, if a majority is lost for good',
     details: `LAST RESORT: acknowledged writes may be lost. The member must be stopped. It becomes the only
 voter of a new ensemble, which has all its znodes except ephemerals. Use the survivor with the
@@ -373,11 +373,11 @@ are only cut off, there are two ensembles afterwards.`,
   },
   {
     name: 'restore',
-    usage: '[--dir DIR] [options] FILE\n       vivarium restore --check FILE',
+    usage: '--dir DIR --after-token N|none [options] FILE\n       vivarium restore --check FILE',
     summary: 'make a new ensemble from a backup',
     details: `DIR gets a database for each voter, and must not hold an ensemble. Start the replicas afterwards.`,
     options: {
-      dir: { value: 'DIR', help: 'directory of the new ensemble (VIVARIUM_DIR, or ./data)' },
+      dir: { value: 'DIR', help: 'directory of the new ensemble (VIVARIUM_DIR)' },
       size: { value: 'N', help: 'number of voters (as in the backup)' },
       voters: { value: 'ID,…', help: 'or the ids of its members, if they are listed' },
       ...AFTER_TOKEN,

@@ -28,7 +28,7 @@ export function ownDirectory(dir: DirectoryRef, archive: string | undefined): Ow
     },
     sourceOf: (clusterId) => recordedSource(dir.path, clusterId),
     restoreCommand: (name) =>
-      `vivarium restore --dir ${shellQuote(dir.path)} ${shellQuote(join(archive ?? '', name))}`,
+      `vivarium restore --dir ${shellQuote(dir.path)} --after-token N ${shellQuote(join(archive ?? '', name))}`,
   }
 }
 

@@ -370,5 +370,5 @@ function manualEpochOf(file: string, time: number): Epoch {
   let epoch = 0
   for (const { part } of readBackup(file)) if (part.kind === 'end') epoch = epochOf(part.end.zxid)
   const ageMs = systemClock.wall() - time
-  return firstEpoch({ epoch, ageMs, isRecovery: false, earlierEpoch: 0, afterToken: undefined })
+  return firstEpoch({ epoch, ageMs, isRecovery: false, afterToken: undefined })
 }

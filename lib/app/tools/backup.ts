@@ -95,7 +95,7 @@ export async function backup(
  * A failed call leaves no new database. If the process is killed meanwhile, no replica starts in
  * the directory until the restore is repeated.
  *
- * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid.
+ * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid, or `afterToken` is missing.
  * @throws ZooKeeperError `NOT_EMPTY` if the directory contains an ensemble.
  * @throws ZooKeeperError `SLOT_TAKEN` if a running process uses the directory.
  * @throws ZooKeeperError `INCOMPATIBLE_RELEASE` if an older release runs in the directory.
@@ -108,10 +108,11 @@ export async function backup(
 export async function restore(
   file: string,
   dir: string,
-  options: RestoreOptions = {},
+  options: RestoreOptions,
 ): Promise<Restored> {
   checkRestoreOptions(file, options)
   checkText('dir', dir)
+  checkToken(options?.afterToken)
   const { restoreBackup } = await import('./restore.js')
   return restoreBackup(file, dir, options)
 }
@@ -129,18 +130,17 @@ export async function restore(
  */
 export async function checkBackup(
   file: string,
-  options: RestoreOptions = {},
+  options: Partial<RestoreOptions> = {},
 ): Promise<CheckedBackup> {
   checkRestoreOptions(file, options)
   const { checkBackup: check } = await import('./restore.js')
   return check(file, options)
 }
 
-function checkRestoreOptions(file: string, options: RestoreOptions): void {
+function checkRestoreOptions(file: string, options: Partial<RestoreOptions> = {}): void {
   checkText('file', file)
   checkOptions(options, { voterIds: true, afterToken: true, signal: true, onProgress: true })
   checkSignal(options.signal)
-  checkToken(options.afterToken)
   const { voterIds } = options
   if (voterIds === undefined) return
   const isList = Array.isArray(voterIds) && voterIds.length > 0
@@ -149,9 +149,9 @@ function checkRestoreOptions(file: string, options: RestoreOptions): void {
 }
 
 function checkToken(token: unknown): void {
-  if (token === undefined || isToken(token)) return
+  if (token === 'none' || isToken(token)) return
   throw badArguments(
-    `option 'afterToken' must be an integer from 0 to ${TOKEN_MAX}, not ${describe(token)}`,
+    `option 'afterToken' must be the greatest fencing token that any storage has seen (an integer from 0 to ${TOKEN_MAX}), or 'none' if no storage checks tokens, not ${describe(token)}`,
   )
 }
 

@@ -47,7 +47,7 @@ const FIRST_SLOT = 1
  * @param id  Id of the surviving voter.
  * @param lost Ids of the voters that are lost for good. They must be at least half of the voters,
  *   and must not include `id`.
- * @param afterToken  The greatest fencing token that was seen anywhere.
+ * @param afterToken  The greatest fencing token that was seen anywhere, or `'none'`.
  * @throws ZooKeeperError `SLOT_TAKEN` if a living process uses the directory.
  * @throws ZooKeeperError `BAD_ARGUMENTS` if `lost` leaves a majority, or includes `id` or a
  *   non-voter.
@@ -60,7 +60,7 @@ export async function recover(
   dir: string,
   id: number,
   lost: readonly number[],
-  afterToken?: Zxid,
+  afterToken: Zxid | 'none' = 'none',
 ): Promise<Recovery> {
   const real = realDirectory(dir)
   if (isInstance(real))
@@ -90,7 +90,7 @@ export async function recover(
         `replica ${id} is running: stop it before the recovery`,
       )
     const voter = sizeOf(dir) === undefined ? id % LISTED_IDS : FIRST_SLOT
-    const survivor = { dir: real, acceptedEpoch: found.acceptedEpoch ?? 0 }
+    const survivor = { acceptedEpoch: found.acceptedEpoch ?? 0 }
     const restored = await restoreBackup(file, fresh, { voterIds: [voter], afterToken }, survivor)
     if (hasLiveProcess(dir))
       throw new ZooKeeperError(

@@ -1,8 +1,7 @@
 /**
  * The file `restored.json` records the epoch with which a restored or recovered ensemble has
- * started in a directory. A later restore or recovery of the same data starts with a greater epoch,
- * so that fencing tokens are not repeated. It also searches the neighbouring directories for such
- * files, because operators rename the old directory first.
+ * started in a directory. The automatic restore from an archive has no operator who could name a
+ * fencing token, so it looks for such files nearby to detect an archive that was rolled back.
  *
  * Ensembles that descend from the same data are a *family*: their cluster ids have the same last
  * digits.

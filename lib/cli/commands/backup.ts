@@ -5,6 +5,7 @@
  */
 import type { CheckedBackup } from '../../app/tools/restore.js'
 import { backup, checkBackup, restore } from '../../app/tools/backup.js'
+import { Variables } from '../../open/variables.js'
 import { afterTokenOf } from '../after-token.js'
 import { parseInteger, isSet, flagValue } from '../command.js'
 import type { Flags } from '../command.js'
@@ -89,18 +90,23 @@ export async function restoreBackup(
 ): Promise<ExitCode> {
   const isCheck = isSet(flags, 'check')
   if (isCheck && 'dir' in flags) throw usageFailure('--check cannot be used with --dir')
-  const dir = isCheck ? undefined : dataDirectoryOf(flags, output)
-  const voterIds = votersIn(flags)
-  const afterToken = afterTokenOf(flags)
+  const target = isCheck
+    ? undefined
+    : {
+        dir: namedDirectoryOf(flags, output),
+        voterIds: votersIn(flags),
+        afterToken: afterTokenOf(flags),
+      }
   return unlessInterrupted(async (signal, progress) => {
     const onProgress = (read: number, size: number): void => {
       progress.show(read < size ? `${mebibytes(read)} of ${mebibytes(size)} read` : 'writing')
     }
-    if (dir === undefined) {
+    if (target === undefined) {
       const checked = await checkBackup(file, { signal, onProgress })
       progress.end()
       return output.result(checked, () => formatFields(fieldsOf(checked)))
     }
+    const { dir, voterIds, afterToken } = target
     const restored = await restore(file, dir, { voterIds, afterToken, signal, onProgress })
     progress.end()
     output.result({ ...restored, dir }, () => {
@@ -114,6 +120,13 @@ export async function restoreBackup(
       ])
     })
   })
+}
+
+/** A restore has no default directory, because no service might ever open that one. */
+function namedDirectoryOf(flags: Flags, output: Output): string {
+  const named = flagValue(flags, 'dir') ?? new Variables(process.env).dir()
+  if (named !== undefined) return dataDirectoryOf(flags, output)
+  throw usageFailure('restore needs --dir or VIVARIUM_DIR: the data directory of the new ensemble')
 }
 
 /**

@@ -8,7 +8,6 @@ import {
   EPOCH_MAX,
   HOURLY_EPOCH_MIN,
   HOURLY_EPOCH_MS,
-  TOKEN_MAX,
   clockZxid,
   epochOf,
 } from '../protocol/zxid.js'
@@ -58,17 +57,12 @@ export interface Predecessors {
   /** The time since the backup, or since the survivor's last txn. */
   readonly ageMs: number
   readonly isRecovery: boolean
-  /**
-   * The greatest epoch with which a known earlier restore or recovery of this data began; 0 if
-   * there is none.
-   */
-  readonly earlierEpoch: Epoch
   /** The greatest token that the operator has seen, at most `TOKEN_MAX`. */
   readonly afterToken: Zxid | undefined
 }
 
 export function firstEpoch(before: Predecessors): Epoch {
-  const { epoch, isRecovery, earlierEpoch, afterToken } = before
+  const { epoch, isRecovery, afterToken } = before
   const ageMs = Math.max(0, before.ageMs) + (isRecovery ? BACKUP_AGE_MS : 0)
   const epochMs = epoch < HOURLY_EPOCH_MIN ? MINUTE_MS : HOURLY_EPOCH_MS
   const elapsed = Math.floor(Math.min(ageMs, AGE_MS_MAX) / epochMs)
@@ -76,9 +70,7 @@ export function firstEpoch(before: Predecessors): Epoch {
   // A guess takes at most half of the remaining epochs, so that the ensemble can always hold
   // elections.
   const limit = epoch + Math.ceil((EPOCH_MAX - 1 - epoch) / 2)
-  // These epochs were certainly used, so only the reserve above `TOKEN_MAX` limits them.
-  const used = Math.max(Math.min(earlierEpoch, epochOf(TOKEN_MAX)), epochOf(afterToken ?? 0))
-  return Math.max(Math.min(byAge, limit), used + ELECTIONS)
+  return Math.max(Math.min(byAge, limit), epochOf(afterToken ?? 0) + ELECTIONS)
 }
 
 /** What an archive shows of the ensembles that have saved to it. */

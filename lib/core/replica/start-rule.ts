@@ -246,7 +246,7 @@ function adviceOn({ dir, asked }: DirectoryEvidence, slots: readonly SlotEvidenc
     const command =
       asked.kind === 'instance' || best.id >= INSTANCE_ID_MIN || lost.length === 0
         ? `\`vivarium backup ${from} FILE\`, move the directory aside, and pass that file to \`vivarium restore\``
-        : `\`vivarium recover ${from} --lost ${lost.join()}\``
+        : `\`vivarium recover ${from} --lost ${lost.join()} --after-token N\``
     // The process of that database may have left long ago.
     recovery = `choose the newest copy. ${best.id}.db ends at zxid 0x${best.last.toString(16)}, and may be old. If a backup or the archive is newer (\`vivarium restore --check\` shows its zxid), move the directory aside, and restore that. If not, run ${command}`
   }

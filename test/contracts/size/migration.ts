@@ -78,7 +78,7 @@ export async function move(
     await command(['import', '/', '-', ...source], lines)
     await forEach('after the import', shared, verify)
   })
-  await restore(file, join(folder, 'restored'))
+  await restore(file, join(folder, 'restored'), { afterToken: 'none' })
   await inDirectory(kind, join(folder, 'restored'), (shared) =>
     forEach('after the restore', shared, verify),
   )

@@ -289,8 +289,11 @@ onUnix.serial('a state that cannot be written is kept in memory until one can', 
   t.is(await own.read(), undefined)
   fs.writeFileSync(join(path, 'restored.json'), '{"clusterId":"a","source":{"zxid":1}}')
   t.is(own.sourceOf('a')?.zxid, 1)
-  t.is(own.restoreCommand('x'), `vivarium restore --dir ${path} "/my archive/x"`)
-  t.is(ownDirectory({ path }, undefined).restoreCommand('x'), `vivarium restore --dir ${path} x`)
+  t.is(own.restoreCommand('x'), `vivarium restore --dir ${path} --after-token N "/my archive/x"`)
+  t.is(
+    ownDirectory({ path }, undefined).restoreCommand('x'),
+    `vivarium restore --dir ${path} --after-token N x`,
+  )
 })
 
 onUnix.serial('a work folder is private, and free again after its use or removal', async (t) => {

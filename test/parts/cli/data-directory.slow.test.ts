@@ -10,7 +10,12 @@ import { open } from '../../../lib/index.js'
 import { Child, temporaryDirectory } from '../../support.js'
 import { COMMAND, serving, vivarium } from './support.js'
 
-const NEED_DATA = [['backup', 'file'], ['inspect'], ['revive'], ['recover', '--id=1', '--lost=2,3']]
+const NEED_DATA = [
+  ['backup', 'file'],
+  ['inspect'],
+  ['revive'],
+  ['recover', '--id=1', '--lost=2,3', '--after-token=none'],
+]
 /** In a network namespace of its own, nothing listens at the default address. */
 const withoutNetwork = spawnSync('unshare', ['-rn', 'true']).status === 0 ? test.serial : test.skip
 
@@ -27,8 +32,12 @@ test('commands use VIVARIUM_DIR or ./data, and say which', async (t) => {
   const restore = (...args: string[]) =>
     Child.start(t, COMMAND, ['restore', 'file', ...args], { cwd }).end()
   t.like(await restore('--check'), { code: 0, stderr: '' })
-  t.true((await restore()).stderr.includes(`${join(cwd, 'data')} (the default)`))
-  t.not((await restore()).code, 0, 'existing data is not replaced')
+  t.regex((await restore('--after-token=none')).stderr, /needs --dir or VIVARIUM_DIR/)
+  const named = { cwd, env: { VIVARIUM_DIR: join(cwd, 'data') } }
+  for (const code of [0, 1])
+    t.like(await Child.start(t, COMMAND, ['restore', 'file', '--after-token=none'], named).end(), {
+      code,
+    })
   t.is((await vivarium(['get', '--dir', join(cwd, 'data'), '/a'])).stdout, 'kept\n')
 })
 
@@ -41,7 +50,7 @@ test('a command creates no directory if it needs data, or the data is elsewhere'
     t.regex(stderr, /\(the default\)\n.*data/)
   }
   const client = await run(['restore', 'file'], { VIVARIUM_CONNECT: 'server.invalid' })
-  t.regex(client.stderr, /VIVARIUM_CONNECT .* needs --dir/)
+  t.regex(client.stderr, /needs --dir/)
   const member = await run(['serve', '--client-port=0'], { VIVARIUM_ID: '1' })
   t.regex(member.stderr, /VIVARIUM_ID, so it needs --dir/)
   t.deepEqual(readdirSync(cwd), [])

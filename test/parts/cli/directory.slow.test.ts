@@ -155,6 +155,7 @@ test('`member size` resizes a shared directory, with --dir and with --connect', 
 test('recover refuses more than one survivor', async (t) => {
   const { stderr } = await vivarium([
     'recover',
+    '--after-token=none',
     '--dir',
     temporaryDirectory(t),
     '--id',

@@ -63,8 +63,8 @@ test('numbers, sizes and durations are accepted up to their limits', (t) => {
   t.is(parseInteger('--count', '999999999'), 999_999_999)
   t.is(parseInteger('--id', '4294967295'), 2 ** 32 - 1)
   t.deepEqual(
-    [undefined, '0', ' 12 ', '0x10000000A'].map((text) => afterTokenOf({ 'after-token': text })),
-    [undefined, 0, 12, 2 ** 32 + 10],
+    ['None', '0', ' 12 ', '0x10000000A'].map((text) => afterTokenOf({ 'after-token': text })),
+    ['none', 0, 12, 2 ** 32 + 10],
   )
   t.deepEqual(
     [nameOf({}), nameOf({ name: ' a ' }), directoryOf({ dir: 'd' })],

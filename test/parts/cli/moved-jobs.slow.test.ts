@@ -24,7 +24,7 @@ async function copyOf(t: ExecutionContext, from: string, way: string): Promise<S
   const [dir, file] = [temporaryDirectory(t), `${temporaryDirectory(t)}/backup`]
   if (way === 'restore') {
     await run(['backup', '--dir', from, file])
-    await run(['restore', '--dir', dir, file])
+    await run(['restore', '--after-token=none', '--dir', dir, file])
   }
   const copy = await openAt(t, dir)
   if (way === 'import') {

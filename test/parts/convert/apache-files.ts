@@ -70,7 +70,7 @@ async function setQuota(client: ZooKeeperClient): Promise<void> {
 
 async function restored(t: ExecutionContext, file: string): Promise<ZooKeeperClient> {
   const dir = temporaryDirectory(t)
-  await restore(file, dir)
+  await restore(file, dir, { afterToken: 'none' })
   const zk = await joinWith({ dir }, { bounds: { containerIntervalMs: 86_400_000 } })
   t.teardown(() => zk.close({ timeout: 0 }))
   const gateway = await serve(zk.replica, { port: 0, superDigest: SUPER_DIGEST })

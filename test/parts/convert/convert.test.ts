@@ -243,7 +243,7 @@ test('the files of an ensemble give its voters, and its zxids go on growing', as
   t.deepEqual(readFileSync(join(dir, 'version-2/snapshot.700000000.gz')), snapshot)
 
   const fresh = temporaryDirectory(t)
-  await restore(file, fresh, { voterIds: [1] })
+  await restore(file, fresh, { afterToken: 'none', voterIds: [1] })
   const zk = await joinEnsemble({ dir: fresh })
   t.teardown(() => zk.close({ timeout: 0 }))
   const { path, stat } = await zk.create('/n', '', { sequential: true, stat: true })

@@ -21,7 +21,9 @@ onLinux('a tool keeps the file locks of a replica in its own process', async (t)
   rmSync(joinPath(dir, '1.pid'))
   t.regex(readFileSync('/proc/locks', 'utf8'), lock)
   await inspectDirectory(dir, {})
-  await t.throwsAsync(restore(joinPath(dir, 'backup'), dir), { code: 'NOT_EMPTY' })
+  await t.throwsAsync(restore(joinPath(dir, 'backup'), dir, { afterToken: 'none' }), {
+    code: 'NOT_EMPTY',
+  })
   t.regex(readFileSync('/proc/locks', 'utf8'), lock)
 })
 

@@ -6,7 +6,7 @@ import { epochAfterArchive, firstEpoch } from '../../../lib/core/replica/first-e
 const MINUTE_MS = 60_000
 
 test('a restored ensemble skips the epochs that its predecessors may have used', (t) => {
-  const plain = { epoch: 10, ageMs: 0, isRecovery: false, earlierEpoch: 0, afterToken: undefined }
+  const plain = { epoch: 10, ageMs: 0, isRecovery: false, afterToken: undefined }
   for (const [changes, epoch] of [
     [{}, 1010],
     [{ ageMs: -5 * MINUTE_MS }, 1010],
@@ -16,8 +16,6 @@ test('a restored ensemble skips the epochs that its predecessors may have used',
     [{ epoch: 1_048_575, ageMs: 120 * MINUTE_MS }, 1_049_695],
     [{ epoch: 1_048_576, ageMs: 120 * MINUTE_MS }, 1_049_578],
     [{ epoch: 2_097_140 }, 2_097_146],
-    [{ earlierEpoch: 5000 }, 6000],
-    [{ earlierEpoch: 2_097_151 }, 2_032_615],
     [{ afterToken: makeZxid(7000, 3) }, 8000],
   ] as const)
     t.is(firstEpoch({ ...plain, ...changes }), epoch)

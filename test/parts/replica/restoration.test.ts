@@ -10,7 +10,7 @@ const DAY = 24 * 60 * MINUTE
 const YEAR = 365 * DAY
 
 function epochAfter(before: Partial<Predecessors>): number {
-  const plain = { epoch: 7, ageMs: 0, isRecovery: false, earlierEpoch: 0, afterToken: undefined }
+  const plain = { epoch: 7, ageMs: 0, isRecovery: false, afterToken: undefined }
   return firstEpoch({ ...plain, ...before })
 }
 
@@ -35,19 +35,11 @@ test('a recovery begins after any restore of a backup that is up to 30 days olde
   }
 })
 
-test('no sequence of restores and no token leaves an ensemble without epochs', (t) => {
-  let earlierEpoch = 0
-  for (let round = 0; round < 5000; round += 1) earlierEpoch = epochAfter({ earlierEpoch })
-  t.true(earlierEpoch < EPOCH_MAX - 60_000)
+test('no token leaves an ensemble without epochs', (t) => {
   const last = epochAfter({ afterToken: TOKEN_MAX })
   t.true(last > epochOf(TOKEN_MAX) && last < EPOCH_MAX - 60_000)
   const next = epochAfter({ epoch: last, ageMs: YEAR, isRecovery: true })
   t.true(next > last && next < EPOCH_MAX - 30_000)
-})
-
-test('a restore begins after an earlier one that is nearby, also in the second half of the epochs', (t) => {
-  for (const earlierEpoch of [EPOCH_MAX / 2, 1_500_000, epochOf(TOKEN_MAX)])
-    t.is(epochAfter({ earlierEpoch }), earlierEpoch + 1000)
 })
 
 test('the epochs last for 300 recoveries, or for restores whose backups are 80 years old in sum', (t) => {

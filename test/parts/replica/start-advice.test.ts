@@ -45,7 +45,7 @@ test('the advice after a loss recovers the newest intact copy', (t) => {
   for (const order of [slots, slots.toReversed()])
     t.regex(
       objectionTo(order),
-      /To get the data back, end all members, and choose the newest copy. 3.db ends at zxid 0x1a,.* run `vivarium recover --dir data --id 3 --lost 1`. To start without/,
+      /To get the data back, end all members, and choose the newest copy. 3.db ends at zxid 0x1a,.* run `vivarium recover --dir data --id 3 --lost 1 --after-token N`. To start without/,
     )
 })
 

@@ -63,7 +63,7 @@ test.serial('a changed backup is restored, or refused with a short coded error',
     const isRaw = random.chance(0.2)
     writeFileSync(file, isRaw ? mutated(random, sample) : fileOf(changed(random, framesOf(sample))))
     try {
-      await restore(file, target)
+      await restore(file, target, { afterToken: 'none' })
       rmSync(target, { recursive: true })
     } catch (error) {
       if (!/^(DAMAGED|NEWER_FORMAT|OLDER_FORMAT)$/.test(codeOf(error) ?? '')) throw error

@@ -107,7 +107,7 @@ test('a restored ensemble has every persistent znode unchanged, and no sessions 
   const before = paths.map((each) => zk.getDataSync(each))
   const { lastZxid } = zk.replica.status()
 
-  await restore(path(dir, 'file'), path(dir, 'new'))
+  await restore(path(dir, 'file'), path(dir, 'new'), { afterToken: 'none' })
   const copy = await open(t, { dir: path(dir, 'new') })
   for (const [index, each] of paths.entries()) {
     const { data, stat } = copy.getDataSync(each)
@@ -138,7 +138,7 @@ test('members of the old ensemble refuse a restored one', async (t) => {
   }
   const zks = await Promise.all([1, 2, 3].map((id) => open(t, optionsOf(id, String(id)))))
   await backup(zks[0]!, path(dir, 'file'))
-  const made = await restore(path(dir, 'file'), path(dir, 'new'))
+  const made = await restore(path(dir, 'file'), path(dir, 'new'), { afterToken: 'none' })
   t.deepEqual(made.voterIds, [1, 2, 3])
   // An operator copies the database of each member to its machine.
   for (const id of [1, 2, 3]) {
@@ -161,7 +161,7 @@ test('a backup with a changed or missing byte is refused with its file name', as
   const file = path(dir, 'bad')
   const refused = async (bad: Uint8Array): Promise<void> => {
     writeFileSync(file, bad)
-    const error = await t.throwsAsync(restore(file, path(dir, 'new')))
+    const error = await t.throwsAsync(restore(file, path(dir, 'new'), { afterToken: 'none' }))
     t.regex(String((error as { code?: string }).code), /^(DAMAGED|NEWER_FORMAT|OLDER_FORMAT)$/)
     t.true(error?.message.includes(file))
   }
@@ -179,7 +179,9 @@ test('a backup with a changed or missing byte is refused with its file name', as
 test('a restore into a directory with an ensemble is refused', async (t) => {
   const { dir, file } = await smallBackup(t)
   const before = readdirSync(path(dir, 'old'))
-  const error = await t.throwsAsync(restore(file, path(dir, 'old')), { code: 'NOT_EMPTY' })
+  const error = await t.throwsAsync(restore(file, path(dir, 'old'), { afterToken: 'none' }), {
+    code: 'NOT_EMPTY',
+  })
   t.regex(error?.message ?? '', /old contains an ensemble already: 1\.db exists/)
   t.deepEqual(readdirSync(path(dir, 'old')), before)
 })
@@ -188,7 +190,7 @@ test('a restored ensemble may have another size than a former ensemble in the sa
   const { dir, file } = await smallBackup(t)
   const place = path(dir, 'old')
   for (const name of readdirSync(place)) if (name.startsWith('1.')) rmSync(path(place, name))
-  await restore(file, place, { voterIds: [1, 2, 3] })
+  await restore(file, place, { afterToken: 'none', voterIds: [1, 2, 3] })
   const copy = await open(t, { dir: place, size: 3 })
   t.is(copy.getDataSync('/a', { encoding: 'utf8' }).data, 'x')
 })
@@ -209,19 +211,19 @@ test('a restore is refused while a process still uses the directory, even if its
     for (const name of readdirSync(place)) if (name.startsWith('1.db')) rmSync(path(place, name))
   }
   remove()
-  await t.throwsAsync(restore(file, place), { code: 'SLOT_TAKEN' })
+  await t.throwsAsync(restore(file, place, { afterToken: 'none' }), { code: 'SLOT_TAKEN' })
   t.false(readdirSync(place).some((name) => name.startsWith('1.db')))
   child.kill('SIGKILL')
   await once(child, 'exit')
   remove()
-  await restore(file, place)
+  await restore(file, place, { afterToken: 'none' })
 })
 
 test('the files of a stopped replica can be backed up, and give the same state', async (t) => {
   const { dir } = await smallBackup(t)
   const made = await backup(path(dir, 'old'), path(dir, 'second'))
   t.true(made.isStopped)
-  await restore(path(dir, 'second'), path(dir, 'new'), { voterIds: [1] })
+  await restore(path(dir, 'second'), path(dir, 'new'), { afterToken: 'none', voterIds: [1] })
   const copy = await open(t, { dir: path(dir, 'new') })
   t.is(copy.getDataSync('/a', { encoding: 'utf8' }).data, 'x')
 })
@@ -293,5 +295,7 @@ test('a backup of a replica in memory is refused, and a wrong argument is named'
   const zk = await world.join(1)
   await t.throwsAsync(backup(zk, '/nowhere'), { code: 'UNIMPLEMENTED' })
   await t.throwsAsync(backup(7 as never, '/nowhere'), { code: 'BAD_ARGUMENTS' })
-  await t.throwsAsync(restore('a', 'b', { voterIds: [2, 1] }), { code: 'BAD_ARGUMENTS' })
+  await t.throwsAsync(restore('a', 'b', { afterToken: 'none', voterIds: [2, 1] }), {
+    code: 'BAD_ARGUMENTS',
+  })
 })

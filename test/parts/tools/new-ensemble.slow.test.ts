@@ -42,7 +42,7 @@ function backupOf(t: ExecutionContext, voterIds: number[], time = 2 * Date.now()
 
 async function restored(t: ExecutionContext, voterIds: number[]) {
   const { file, dir } = backupOf(t, voterIds)
-  return { ...(await restore(file, dir)), file, dir }
+  return { ...(await restore(file, dir, { afterToken: 'none' })), file, dir }
 }
 
 function lock(t: ExecutionContext, dir: string, id: number): SlotLock {
@@ -70,7 +70,7 @@ test.serial('a restore has the voters of its backup, and skips epochs by its age
     [[2, 2 ** 24], undefined, [1], 1, 1000],
   ] as const) {
     const { file, dir } = backupOf(t, [...voters], time)
-    const made = await restore(file, dir)
+    const made = await restore(file, dir, { afterToken: 'none' })
     const { clusterId } = made
     const tokensAbove = makeZxid(5 + skipped, 0)
     t.deepEqual(made, { ...(await checkBackup(file)), clusterId, voterIds, tokensAbove })
@@ -89,19 +89,26 @@ test.serial('a restore that is refused or aborted leaves no database', async (t)
   const { file, dir } = backupOf(t, [1, 2])
   fs.mkdirSync(dir)
   fs.writeFileSync(join(dir, INSTANCE_FILE), '')
-  await t.throwsAsync(restore(file, dir), { code: 'NOT_EMPTY', message: /instance\.json exists/ })
+  await t.throwsAsync(restore(file, dir, { afterToken: 'none' }), {
+    code: 'NOT_EMPTY',
+    message: /instance\.json exists/,
+  })
   fs.rmSync(join(dir, INSTANCE_FILE))
   const running = lock(t, dir, 7)
-  await t.throwsAsync(restore(file, dir), {
+  await t.throwsAsync(restore(file, dir, { afterToken: 'none' }), {
     code: 'SLOT_TAKEN',
     message: `cannot restore into ${dir} while a running process uses it: stop that process first`,
   })
   running.release()
   const stop = new AbortController()
   onRename(t, () => stop.abort(new Error('enough')))
-  await t.throwsAsync(restore(file, dir, { signal: stop.signal }), { message: 'enough' })
+  await t.throwsAsync(restore(file, dir, { afterToken: 'none', signal: stop.signal }), {
+    message: 'enough',
+  })
   t.deepEqual(fs.readdirSync(dir).sort(), ['1.lock', '2.lock', '7.lock'])
-  t.like(await restore(file, dir, { voterIds: [65_535] }), { voterIds: [65_535] })
+  t.like(await restore(file, dir, { afterToken: 'none', voterIds: [65_535] }), {
+    voterIds: [65_535],
+  })
 })
 
 test.serial('a recovery keeps the old files and their mode, and skips epochs', async (t) => {

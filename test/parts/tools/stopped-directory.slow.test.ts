@@ -30,16 +30,16 @@ test('a wrong option of backup or restore is refused by its name', async (t) => 
       () => backup(dir, file, { timeout: 0 }),
       "option 'timeout' must be a number of ms from 1 to 2147483647, not 0",
     ],
-    [() => restore(1 as never, dir), "'file' must be a path, not 1"],
-    [() => restore(file, ''), `'dir' must be a path, not ""`],
+    [() => restore(1 as never, dir, { afterToken: 'none' }), "'file' must be a path, not 1"],
+    [() => restore(file, '', { afterToken: 'none' }), `'dir' must be a path, not ""`],
     [
       () => restore(file, dir, { afterToken: -1 }),
-      `option 'afterToken' must be an integer from 0 to ${TOKEN_MAX}, not -1`,
+      `option 'afterToken' must be the greatest fencing token that any storage has seen (an integer from 0 to ${TOKEN_MAX}), or 'none' if no storage checks tokens, not -1`,
     ],
   ]
   for (const voterIds of [[], [0], [1, 1], [2, 1], [1.5], [1, 65_536], '1' as never])
     rows.push([
-      () => restore(file, dir, { voterIds }),
+      () => restore(file, dir, { afterToken: 'none', voterIds }),
       "option 'voterIds' must be a list of ids from 1 to 65535, ascending",
     ])
   for (const [run, message] of rows) await t.throwsAsync(run, { code: 'BAD_ARGUMENTS', message })
@@ -57,7 +57,7 @@ test('a directory that a tool cannot use is refused with the reason', async (t) 
   await zk.create('/a', 'x')
   await zk.close()
   t.like(await backup(old, file), { id: 1, isStopped: true })
-  await restore(file, dir, { voterIds: [1, 2, 3, 4] })
+  await restore(file, dir, { afterToken: 'none', voterIds: [1, 2, 3, 4] })
   mkdirSync(empty)
   for (const replicaId of [1, 2]) {
     const identity = { replicaId, voterIds: [1, 2, 3] }
@@ -98,7 +98,7 @@ test('a directory that a tool cannot use is refused with the reason', async (t) 
       `replica 2 in ${empty} is empty: it has not received the state of an ensemble yet, so nothing was written`,
     ],
     [
-      () => restore(file, old),
+      () => restore(file, old, { afterToken: 'none' }),
       'NOT_EMPTY',
       `${old} contains an ensemble already: 1.db exists. To replace it, end all its members and move the directory aside`,
     ],
@@ -137,7 +137,7 @@ test('a directory that a tool cannot use is refused with the reason', async (t) 
   t.like(await recover(dir, 2, [1, 3]), { id: 1 })
 })
 
-test('a restore finds the greatest epoch of its family in, below and beside its directory', (t) => {
+test('an automatic restore finds the greatest epoch of its family in, below and beside its directory', (t) => {
   const root = temporaryDirectory(t)
   const [dir, id] = [join(root, 'dir'), successorIdOf('Apache ZooKeeper')]
   t.regex(id, /^[\da-f]{32}$/)

@@ -1,5 +1,5 @@
 /** Backups and restores of an ensemble under virtual time, with the steps of `vivarium restore`. */
-import { epochOf } from '../../../lib/core/protocol/zxid.js'
+import { epochOf, makeZxid } from '../../../lib/core/protocol/zxid.js'
 import { firstEpoch } from '../../../lib/core/replica/first-epoch.js'
 import { Restoration } from '../../../lib/core/replica/restoration.js'
 import type { ZnodeRecord } from '../../../lib/core/tree/record.js'
@@ -33,8 +33,7 @@ export async function restore(ensemble: Ensemble, backup: Restoration): Promise<
     epoch: epochOf(tree.lastZxid),
     ageMs: 0,
     isRecovery: false,
-    earlierEpoch: Math.max(...world.machines.map(({ disk }) => disk.meta.acceptedEpoch)),
-    afterToken: undefined,
+    afterToken: makeZxid(Math.max(...world.machines.map(({ disk }) => disk.meta.acceptedEpoch)), 0),
   })
   backup.endSessions(world.machine(1).wall(world.now), epoch)
   const start = tree.lastZxid

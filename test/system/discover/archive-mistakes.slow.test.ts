@@ -144,7 +144,7 @@ test.serial('a disk snapshot keeps a copy of the newer backup, and goes on savin
     [kept[0]!, '/today'],
     [newestBackup!.name, '/later5'],
   ] as const) {
-    await restore(pathOf(archive, name), pathOf(root, path))
+    await restore(pathOf(archive, name), pathOf(root, path), { afterToken: 'none' })
     await using zk = await join({ dir: pathOf(root, path) })
     t.truthy(zk.existsSync(path))
   }
@@ -241,7 +241,9 @@ if (HAS_PROC)
 test.serial('a restore of the newest backup takes over without a copy, and warns', async (t) => {
   const [archive, root] = [temporaryDirectory(t), temporaryDirectory(t)]
   await write({ dir: pathOf(root, 'old'), archive }, '/old')
-  await restore(pathOf(archive, listingOf(archive).newestBackup!.name), pathOf(root, 'new'))
+  await restore(pathOf(archive, listingOf(archive).newestBackup!.name), pathOf(root, 'new'), {
+    afterToken: 'none',
+  })
   const warnings = warningsLike(t, /takes the archive over/)
   await write({ dir: pathOf(root, 'new'), archive }, '/new')
   t.is((await warnings()).length, 1)

@@ -116,7 +116,7 @@ test.serial('one machine saves, and an empty directory does not replace that', a
   await eventually('it warns', async () => (await warnings()).length > 0)
   await empty.close()
   t.deepEqual(readdirSync(archive), before)
-  await restore(backupsIn(archive).at(-1)!, pathOf(root, 'restored'))
+  await restore(backupsIn(archive).at(-1)!, pathOf(root, 'restored'), { afterToken: 'none' })
   await using restored = await join({ dir: pathOf(root, 'restored') })
   t.truthy(restored.existsSync('/last'))
 })

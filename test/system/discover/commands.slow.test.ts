@@ -107,9 +107,24 @@ test('commands read, write and back up by the directory of an instance, and a re
   await zk.close()
   t.regex(await run('inspect', '--dir', at('a')), /^0 /)
   t.regex(await run('inspect', '--dir', at('a'), '--id', `${2 ** 32}`), /^2 /)
-  t.regex(await run('recover', '--dir', at('a'), '--id', `${2 ** 32}`, '--lost', '2'), /^2 /)
-  t.regex(await run('recover', '--dir', at('a'), '--id', `${id}`, '--lost', '2'), /vivarium revive/)
-  t.regex(await run('restore', '--dir', at('b'), at('backup')), /^0 /)
+  t.regex(
+    await run(
+      'recover',
+      '--dir',
+      at('a'),
+      '--id',
+      `${2 ** 32}`,
+      '--lost',
+      '2',
+      '--after-token=none',
+    ),
+    /^2 /,
+  )
+  t.regex(
+    await run('recover', '--dir', at('a'), '--id', `${id}`, '--lost', '2', '--after-token=none'),
+    /vivarium revive/,
+  )
+  t.regex(await run('restore', '--dir', at('b'), '--after-token=none', at('backup')), /^0 /)
   service.listed = []
   const restored = await service.startAll('b c', { founders: 0 })
   await votersAre(restored[1]!, restored)

@@ -231,7 +231,7 @@ test('a damaged only voter gets its data back from a backup', async (t) => {
   damage(path(dir, '1.db'))
   await t.throwsAsync(join({ dir }), { message: /move the directory aside and restore a backup/ })
   renameSync(dir, `${dir}.old`)
-  await restore(`${dir}.backup`, dir)
+  await restore(`${dir}.backup`, dir, { afterToken: 'none' })
   assertKept(t, await open(t, { dir }))
 })
 
@@ -310,7 +310,7 @@ test('the interrupted recovery of an earlier release is not taken for a restore'
   writeFileSync(path(dir, 'ensemble.json'), '{"version":2,"ids":[1]}')
   const refusal = { code: 'DAMAGED', message: /recovery may have been interrupted.*new directory/ }
   await t.throwsAsync(join({ dir }), refusal)
-  await t.throwsAsync(restore(`${dir}.backup`, dir), refusal)
+  await t.throwsAsync(restore(`${dir}.backup`, dir, { afterToken: 'none' }), refusal)
   for (const from of [dir, former])
     for (const name of readdirSync(from).filter((each) => each.includes('.db')))
       cpSync(path(from, name), path(`${dir}.new`, name))

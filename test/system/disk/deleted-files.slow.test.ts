@@ -138,7 +138,7 @@ function hasFailed(remote: Remote) {
 async function rescuedBy(t: ExecutionContext, remote: Remote) {
   const [, file] = await warned(remote, /was saved in (\S+\.backup)\./)
   const dir = temporaryDirectory(t)
-  await restore(file!, dir, { voterIds: [1] })
+  await restore(file!, dir, { afterToken: 'none', voterIds: [1] })
   const zk = await join({ dir })
   const { children } = await zk.getChildren('/')
   await zk.close()

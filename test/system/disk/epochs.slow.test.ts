@@ -62,7 +62,10 @@ test('the only voter starts in the last epoch, warns, and its backup can be rest
     await using zk = await join({ dir })
     await backup(zk, file)
   }
-  tokens.push((await restore(file, restored)).tokensAbove, ...(await tokensIn(restored)))
+  tokens.push(
+    (await restore(file, restored, { afterToken: 'none' })).tokensAbove,
+    ...(await tokensIn(restored)),
+  )
   t.true(isGrowing(tokens), String(tokens))
 })
 

@@ -82,7 +82,7 @@ test.serial(
       cpSync(place, to, { recursive: true })
       copies.push(to)
     }
-    await stepwise(copy, () => restore(file, place, { voterIds: VOTERS }))
+    await stepwise(copy, () => restore(file, place, { afterToken: 'none', voterIds: VOTERS }))
     const { digest } = (await recoverState(place, 1)).tree
 
     const isComplete = async (each: string): Promise<boolean> => {
@@ -100,7 +100,7 @@ test.serial(
         await t.throwsAsync(opened, REFUSAL)
         await t.throwsAsync(backup(killed, file), REFUSAL)
       }
-      await restore(file, killed, { voterIds: VOTERS })
+      await restore(file, killed, { afterToken: 'none', voterIds: VOTERS })
       t.true(await isComplete(killed))
       t.deepEqual(databaseFilesIn(killed), filesOf(VOTERS))
     }
@@ -123,10 +123,10 @@ test.serial('a second attempt with fewer voters leaves nothing of the first', as
     if (existsSync(path(place, '2.db')) && incompleteIn(place).length > 0)
       cpSync(place, killed, { recursive: true })
   }
-  await stepwise(copy, () => restore(file, place, { voterIds: VOTERS }))
+  await stepwise(copy, () => restore(file, place, { afterToken: 'none', voterIds: VOTERS }))
   // A member that is configured with `peers` is refused too.
   const listen = `unix:${path(dir, 'socket')}`
   await t.throwsAsync(join({ dir: killed, id: 1, listen, peers: { 1: listen } }), REFUSAL)
-  await restore(file, killed, { voterIds: [1] })
+  await restore(file, killed, { afterToken: 'none', voterIds: [1] })
   t.deepEqual(databaseFilesIn(killed), filesOf([1]))
 })

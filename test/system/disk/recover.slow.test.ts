@@ -149,7 +149,7 @@ test.serial(
       if (Array.isArray(found)) continue
       const refusal = { code: 'DAMAGED', message: /Run the same `vivarium recover` again/ }
       await t.throwsAsync(join({ ...ground.optionsOf(2, [2]), dir: copy }), refusal)
-      await t.throwsAsync(restore(file, copy, { voterIds: [2] }), refusal)
+      await t.throwsAsync(restore(file, copy, { afterToken: 'none', voterIds: [2] }), refusal)
       const { former } = await recover(copy, 2, [1, 3])
       t.deepEqual((await inspect(former))[0]?.voters, [1, 2, 3], 'the old files are kept')
       t.is((await readState(copy)).stat('/kept').dataLength, 'it is'.length)
@@ -165,7 +165,7 @@ test('a backup records the current voters, and a restore uses the voters that it
   await backup(first!, file)
   t.deepEqual((await checkBackup(file)).origin.voterIds, [1, 2, 3])
   const { dir } = ground.optionsOf(7, [7])
-  await restore(file, dir, { voterIds: [7] })
+  await restore(file, dir, { afterToken: 'none', voterIds: [7] })
   const restored = await join(ground.optionsOf(7, [7]))
   t.teardown(() => restored.close())
   t.deepEqual(restored.replica.status().voters, [7])

@@ -22,7 +22,7 @@ async function restoreInto(file: string, dir: string, kib: number): Promise<Rest
   let znodes: number | undefined
   let code: string | undefined
   try {
-    await restore(file, dir)
+    await restore(file, dir, { afterToken: 'none' })
     const zk = await join({ dir })
     znodes = await zk.getAllChildrenNumber('/')
     await zk.close()

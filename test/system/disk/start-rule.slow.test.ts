@@ -66,8 +66,11 @@ function copyOf(t: ExecutionContext, from: string, names: readonly string[]): st
 
 async function recoverAsTold(t: ExecutionContext, dir: string, message: RegExp): Promise<void> {
   const error = await t.throwsAsync(hasOrder({ dir }), { code: 'DAMAGED', message })
-  t.regex(error.message, /vivarium recover --dir \S+ --id 2 --lost 1`/)
-  t.like(await vivarium(['recover', '--dir', dir, '--id', '2', '--lost', '1']), { code: 0 })
+  t.regex(error.message, /vivarium recover --dir \S+ --id 2 --lost 1 --after-token N`/)
+  t.like(
+    await vivarium(['recover', '--dir', dir, '--id', '2', '--lost', '1', '--after-token', 'none']),
+    { code: 0 },
+  )
   t.true(await hasOrder({ dir }))
 }
 
@@ -131,7 +134,7 @@ test('an only listed member without its database starts from a backup, or empty 
   renameSync(dir, `${dir}.lost`)
   t.false(await hasOrder(options))
   renameSync(dir, `${dir}.empty`)
-  await restore(`${dir}.backup`, dir)
+  await restore(`${dir}.backup`, dir, { afterToken: 'none' })
   t.true(await hasOrder(options))
 })
 
@@ -227,7 +230,7 @@ test('a copy that has outlived its original stops a restore, until the operator 
   const [archive, empty, dir] = [temporaryDirectory(t), temporaryDirectory(t), newDirectory(t)]
   await hasOrder({ dir: newDirectory(t), archive })
   const last = new Listing(readdirSync(archive)).newestBackup!
-  await restore(path(archive, last.name), dir)
+  await restore(path(archive, last.name), dir, { afterToken: 'none' })
   await order({ dir })
   const { zxid } = await backup(dir, `${dir}.backup`)
   const laterOf = (name: string): unknown =>

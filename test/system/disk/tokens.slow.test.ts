@@ -1,5 +1,5 @@
 /** Fencing tokens grow from one restored or recovered ensemble to the next. */
-import { existsSync, mkdirSync, readdirSync, renameSync, writeFileSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { join as path } from 'node:path'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
@@ -35,49 +35,39 @@ async function original(t: ExecutionContext): Promise<{ dir: string; file: strin
   return { dir, file }
 }
 
-test('tokens grow from restore to restore if the former directory was moved aside', async (t) => {
-  const { file } = await original(t)
-  const dir = elsewhere(t)
-  await restore(file, dir)
-  await tokenIn(dir)
-  const first = await tokenIn(dir)
-  await t.throwsAsync(restore(file, dir), {
-    code: 'NOT_EMPTY',
-    message: /move the directory aside/,
-  })
-  renameSync(dir, `${dir}.old`)
-  const { tokensAbove } = await restore(file, dir)
-  const second = await tokenIn(dir)
-  t.true(first < tokensAbove && tokensAbove < second)
-  // A mount point cannot be moved, so its files go into a folder in it.
-  const names = readdirSync(dir)
-  mkdirSync(path(dir, 'old'))
-  for (const name of names) renameSync(path(dir, name), path(dir, 'old', name))
-  t.true((await restore(file, dir)).tokensAbove > second)
-})
-
-test('tokens grow from a restore on another machine to a recovery, and on to a restore nearby', async (t) => {
+test('nothing is restored or recovered without a token or `none`', async (t) => {
   const { dir, file } = await original(t)
   const other = elsewhere(t)
-  await restore(file, other)
+  for (const args of [
+    ['restore', '--dir', other, file],
+    ['recover', '--dir', dir, '--id', '2', '--lost', '1'],
+  ]) {
+    const { code, stderr } = await vivarium(args)
+    t.is(code, 2)
+    t.regex(stderr, /--after-token N .* --after-token none/)
+  }
+  for (const options of [undefined, {}])
+    await t.throwsAsync(restore(file, other, options as never), { message: /'afterToken' must be/ })
+  t.false(existsSync(other))
+})
+
+test('tokens grow from restore to restore with the token of the former one', async (t) => {
+  const { file } = await original(t)
+  const [one, other] = [elsewhere(t), elsewhere(t)]
+  await restore(file, one, { afterToken: 'none' })
+  const afterToken = await tokenIn(one)
+  const { tokensAbove } = await restore(file, other, { afterToken })
+  t.true(afterToken < tokensAbove && tokensAbove < (await tokenIn(other)))
+})
+
+test('tokens grow from a restore on another machine to a recovery', async (t) => {
+  const { dir, file } = await original(t)
+  const other = elsewhere(t)
+  await restore(file, other, { afterToken: 'none' })
   const restored = await tokenIn(other)
   await recover(dir, 2, [1])
   const recovered = await tokenIn(dir)
   t.true(recovered > restored)
-  renameSync(dir, `${dir}.old`)
-  await restore(file, dir)
-  t.true((await tokenIn(dir)) > recovered)
-})
-
-test('the records of other data and of other programs do not use up epochs', async (t) => {
-  const { file } = await original(t)
-  const dir = elsewhere(t)
-  const texts = [JSON.stringify({ clusterId: 'f'.repeat(32), epoch: 500_000 }), 'null', '{']
-  for (const [index, text] of texts.entries()) {
-    mkdirSync(`${dir}.${index}`)
-    writeFileSync(path(`${dir}.${index}`, 'restored.json'), text)
-  }
-  t.true((await restore(file, dir)).tokensAbove < 2000 * 2 ** 32)
 })
 
 test('both commands begin after the token that they are given, and refuse one that is none', async (t) => {

@@ -32,7 +32,7 @@ async function observing(t: ExecutionContext) {
 
 async function versionIn(t: ExecutionContext, file: string): Promise<number | undefined> {
   const dir = temporaryDirectory(t)
-  await restore(file, dir, { voterIds: [1] })
+  await restore(file, dir, { afterToken: 'none', voterIds: [1] })
   await using zk = await join({ dir })
   return zk.existsSync('/a')?.version
 }

@@ -115,7 +115,7 @@ test.serial('a restored directory refuses a wrong size, and then opens with its 
   await zk.create('/kept')
   await backup(`${root}/old`, `${root}/backup`)
   const dir = `${root}/new`
-  await restore(`${root}/backup`, dir)
+  await restore(`${root}/backup`, dir, { afterToken: 'none' })
   t.is(await codeOf(join({ dir, size: 3 }).then((wrong) => wrong.close())), 'FOREIGN_REPLICA')
   const restored = await join({ dir })
   t.teardown(() => restored.close())

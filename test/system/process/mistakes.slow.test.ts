@@ -55,7 +55,7 @@ test.serial('a ~ is refused in a new data directory, and else gets one warning',
     [PROGRAM, '~/data', 'again'],
     [COMMAND, 'inspect', '--dir=~/data'],
     [COMMAND, 'backup', '--dir=~/data', '~/backup'],
-    [COMMAND, 'restore', '--dir=~/restored', '~/backup'],
+    [COMMAND, 'restore', '--after-token=none', '--dir=~/restored', '~/backup'],
   ]) {
     const { code, stderr } = await Child.start(t, program!, args, { cwd }).end()
     t.deepEqual([code, stderr.match(/only a shell expands the ~/g)?.length], [0, 1], stderr)

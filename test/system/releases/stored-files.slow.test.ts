@@ -39,7 +39,7 @@ async function start(t: ExecutionContext, options: JoinOptions): Promise<Session
 
 async function restored(t: ExecutionContext, file: string): Promise<Session> {
   const dir = temporaryDirectory(t)
-  await restore(pathOf(STORED, file), dir, { voterIds: [1] })
+  await restore(pathOf(STORED, file), dir, { afterToken: 'none', voterIds: [1] })
   return start(t, { dir })
 }
 

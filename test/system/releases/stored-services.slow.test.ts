@@ -133,7 +133,7 @@ for (const version of readdirSync(STORED)) {
 
   testInLane(`${version}: a backup with running jobs is restored whole`, async (t) => {
     const dir = temporaryDirectory(t)
-    await restore(pathOf(copyOf(t, version, 'files'), 'state.backup'), dir)
+    await restore(pathOf(copyOf(t, version, 'files'), 'state.backup'), dir, { afterToken: 'none' })
     await withService('only-voter', { dir }, (zk) => check(t, zk, backup))
   })
 

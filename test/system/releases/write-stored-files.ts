@@ -247,7 +247,7 @@ try {
     pathOf(work, 'by-hand'),
     new Listing(readdirSync(archive)).newestBackup!,
   ]
-  await restore(pathOf(archive, newest.name), byHand)
+  await restore(pathOf(archive, newest.name), byHand, { afterToken: 'none' })
   storeDirectory(byHand, 'restored-by-hand')
   cpSync(archive, pathOf(output, 'archive'), { recursive: true })
   await writeRunningJobs()

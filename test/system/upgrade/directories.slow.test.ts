@@ -27,7 +27,7 @@ const KINDS: Record<string, (dir: string, port: number) => JoinOptions> = {
 function toolsOn(dir: string, file: string): Task[] {
   return [
     { call: ['app/tools/backup.js', 'backup', dir, file] },
-    { call: ['app/tools/backup.js', 'restore', file, dir] },
+    { call: ['app/tools/backup.js', 'restore', file, dir, { afterToken: 0 }] },
     { call: ['app/tools/recover.js', 'recover', dir, 2, [1]] },
     { call: ['app/tools/read-state.js', 'inspect', dir] },
   ]

@@ -6,7 +6,15 @@ import type { Task } from './replica-program.js'
 import { NEW, OLD, command, filesIn, run, serve, stop, test, write } from './replicas.js'
 
 function tool(name: 'backup' | 'restore', from: string, to: string): Task {
-  return { call: ['app/tools/backup.js', name, from, to] }
+  return {
+    call: [
+      'app/tools/backup.js',
+      name,
+      from,
+      to,
+      ...(name === 'restore' ? [{ afterToken: 0 }] : []),
+    ],
+  }
 }
 
 test('an upgrade keeps the data, locks the last release out, and a backup leads back', async (t) => {
