@@ -5,10 +5,6 @@
 import { JSON_OPTION, SECRET_OPTION } from './command.js'
 import type { Command, OptionTable } from './command.js'
 
-const PLAIN: OptionTable = {
-  plain: { help: 'leave out versions, sequence counters, quotas and due times' },
-}
-
 /**
  * @param client The flags for a session at a server.
  * @param files The flags for reading a directory of replicas.
@@ -23,8 +19,14 @@ function exportCommand(client: OptionTable, files: OptionTable): Command {
     usage: '[options] PATH',
     summary: 'print a subtree as JSON lines, for import',
     details: `After a header, each line is a znode: "path" below PATH, and "data" as text or "base64". Its ACL,
-kind, versions, sequence counter and quota are printed only if they are set. Ephemerals are omitted.`,
-    options: { ...PLAIN, ...client, ...files, ...JSON_OPTION },
+kind, versions, sequence counter and quota are printed only if they are set. Ephemerals are omitted.
+The last line shows that the export is complete.`,
+    options: {
+      plain: { help: 'leave out versions, sequence counters, quotas and due times' },
+      ...client,
+      ...files,
+      ...JSON_OPTION,
+    },
     positionals: [1, 1],
     run: async (flags, positionals, output) => {
       const { exportTree } = await import('./migration/export.js')
@@ -38,14 +40,14 @@ function importCommand(client: OptionTable): Command {
     name: 'import',
     usage: '[options] PATH [FILE|-]',
     summary: 'create and change znodes below PATH from an export',
-    details: `Znodes that are not in the file stay. All lines are checked before anything is written. A note
-names what cannot be kept. Versions and counters are raised by as many writes as they count.`,
+    details: `Znodes that are not in the file stay. All lines are checked before anything is written. Nothing
+is written if something cannot be kept, or a store or limit has data already. Versions and counters
+are raised by as many writes as they count.`,
     options: {
       'dry-run': { help: 'only print what would change' },
-      exact: { help: 'write nothing if something cannot be kept' },
       'raise-max': { value: 'N', help: 'raise no version or counter by more than this (10000000)' },
       'raise-existing': { help: 'also raise those of znodes that exist already' },
-      ...PLAIN,
+      plain: { help: 'import although something cannot be kept' },
       dir: {
         value: 'DIR',
         help: 'write to the replicas of this directory, not to a server',

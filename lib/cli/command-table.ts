@@ -354,7 +354,8 @@ are only cut off, there are two ensembles afterwards.`,
     name: 'backup',
     usage: '[--dir DIR] [options] FILE',
     summary: 'write the whole state into a file, while writes go on',
-    details: `The replicas of DIR may run or not. FILE appears when it is complete, and replaces an older one.`,
+    details: `The replicas of DIR may run or not. One that runs needs a leader. FILE appears when it is complete,
+and replaces only a backup of the same ensemble.`,
     options: {
       dir: {
         value: 'DIR',

@@ -35,9 +35,10 @@ export function directoryOf(replica: ReplicaHandle): ReplicaDirectory | undefine
 }
 
 /**
- * Writes a consistent backup of the whole state, at one zxid, into a file. The ensemble accepts
- * writes meanwhile. The file gets its name only when it is complete and on disk. It then replaces
- * an older backup of that name, but never a file of another kind.
+ * Writes a consistent backup of the whole state, at one zxid, into a file. If a replica runs, the
+ * backup has every write that was acknowledged before the call. The ensemble accepts writes
+ * meanwhile. The file gets its name only when it is complete and on disk. It then replaces an older
+ * backup of the same ensemble, but no other file.
  *
  * The file contains all data, ACLs and password hashes. It is neither compressed nor encrypted, so
  * only its owner may read it.
@@ -47,12 +48,12 @@ export function directoryOf(replica: ReplicaHandle): ReplicaDirectory | undefine
  * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid.
  * @throws ZooKeeperError `UNIMPLEMENTED` if the session's replica is in memory.
  * @throws ZooKeeperError `STORAGE` if there is no database, the replica has not received the state
- *   of an ensemble yet, or a file cannot be read or written.
+ *   of an ensemble yet, `file` may not be replaced, or a file cannot be read or written.
  * @throws ZooKeeperError `DAMAGED` if the database is damaged.
  * @throws ZooKeeperError `SLOT_TAKEN` if no replica answers, but a process has a database open.
  * @throws ZooKeeperError `INCOMPATIBLE_RELEASE` if an older release runs in the directory.
- * @throws ZooKeeperError `CONNECTION_LOSS` if the replica stops answering, or does not catch up
- *   with the others.
+ * @throws ZooKeeperError `CONNECTION_LOSS` if the replica stops answering, has no leader, or does
+ *   not catch up with the others.
  * @throws `signal.reason` if the signal is aborted.
  */
 export async function backup(
@@ -71,7 +72,7 @@ export async function backup(
   checkText('file', file)
   if (typeof from === 'string') warnIfUnexpanded(from)
   const { backupDirectory } = await import('./write-backup.js')
-  if (typeof from === 'string') return backupDirectory(from, file, options)
+  if (typeof from === 'string') return backupDirectory(from, file, options, { seen: 0 })
   const replica = typeof from === 'object' && from !== null ? from.replica : undefined
   const status = replica?.status()
   if (replica === undefined || status === undefined) {
@@ -83,7 +84,12 @@ export async function backup(
       'UNIMPLEMENTED',
       'cannot back up an in-memory replica: it has no files',
     )
-  return backupDirectory(dir.current(), file, { ...options, id: status.id }, status.lastZxid)
+  return backupDirectory(
+    dir.current(),
+    file,
+    { ...options, id: status.id },
+    { seen: status.lastZxid },
+  )
 }
 
 /**

@@ -5,6 +5,7 @@
  */
 import { realpathSync } from 'node:fs'
 import { newestFirst, statusOf } from './write-backup.js'
+import { syncReplica } from './sync-replica.js'
 import { sizeOf } from '../../shell/directory/ensemble-file.js'
 import { LiveDirectory } from './query-client.js'
 import type { Patience } from './query-client.js'
@@ -33,6 +34,8 @@ export interface LiveState {
   statuses(): Promise<readonly LiveStatus[]>
   /** The replicas that run, but have not answered within the timeout. */
   silent(): readonly StalledVoter[]
+  /** See `syncReplica`. */
+  sync(): Promise<void>
   znode(path: string): Promise<StoredZnode>
   children(path: string): Promise<{ readonly children: readonly string[]; readonly stat: Stat }>
   close(): void
@@ -71,6 +74,7 @@ export async function openLiveState(
     size: () => sizeOf(realpathSync(dir)),
     statuses,
     silent,
+    sync: () => syncReplica(client, waitOptions),
     znode: async (path) => {
       checkPath(path)
       const answer = await client.ask({ ask: 'znode', path })

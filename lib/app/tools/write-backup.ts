@@ -14,6 +14,7 @@ import { performance, setTimeout, wallMs } from '../../shell/time/real-time.js'
 import { checkHasState, decidedIn, readNewest, realDirectory } from './inspect.js'
 import { LiveDirectory, REPORT_AFTER_MS, TIMEOUT_MS_DEFAULT } from './query-client.js'
 import type { Patience, QueryClient } from './query-client.js'
+import { syncReplica } from './sync-replica.js'
 import type { StatusAnswer } from '../../shell/directory/query-message.js'
 import { ignore } from '../api/ignored-errors.js'
 
@@ -52,7 +53,8 @@ export interface Backup extends WrittenBackup {
  * Writes a backup. If replicas run, it contains everything that was committed in this directory
  * before the call. A failure leaves no partial file.
  *
- * @param seen The backup also contains this txn, which a View may have got before its replica.
+ * @param current If given, a running replica first syncs with its leader. The backup also contains
+ *   the txn `seen`, which a View may have got before its replica.
  * @throws ZooKeeperError STORAGE if `dir` has no readable database with data, or the backup cannot
  *   be written completely.
  * @throws ZooKeeperError SLOT_TAKEN if a living process holds a database but accepts no queries.
@@ -65,14 +67,17 @@ export async function backupDirectory(
   dir: string,
   file: string,
   options: BackupOptions = {},
-  seen: Zxid = 0,
+  current?: { readonly seen: Zxid },
 ): Promise<Backup> {
   throwIfAborted(options.signal)
   const real = realDirectory(dir)
   const live = await LiveDirectory.open(real, options)
   try {
-    const chosen = await choose(real, live.replicas, options, seen)
-    if (chosen !== undefined) return await backupLive(chosen, file, options)
+    const chosen = await choose(real, live.replicas, options, current?.seen ?? 0)
+    if (chosen !== undefined) {
+      if (current !== undefined) await syncReplica(chosen, options, options.signal)
+      return await backupLive(chosen, file, options)
+    }
   } finally {
     live.close()
   }

@@ -33,6 +33,7 @@ export async function openDirectory(
         // A replica without a readable state refuses each read by itself.
         if (live.zxid !== undefined) checkHasState(dir, live.id, live.zxid)
       },
+      sync: () => live.sync(),
       close: async () => live.close(),
     }
   }

@@ -15,6 +15,11 @@ export interface ZnodeReader {
    * it accepts a command's session only while it has a leader.
    */
   checkHasState?(): void
+  /**
+   * Waits until a running replica has all acknowledged writes. A server has them once it has opened
+   * the command's session.
+   */
+  sync?(): Promise<void>
   close(): Promise<void>
 }
 

@@ -1,6 +1,6 @@
 /**
- * The file format of `vivarium export` and `import`: JSON Lines, with a header and then one znode
- * in each line. A file without a header has format 1, with the same lines for znodes.
+ * The file format of `vivarium export` and `import`: JSON Lines, with a header, one znode in each
+ * line, and an end line. A file with neither has format 1, with the same lines for znodes.
  * `ExportLine` is a line as it is written, and `WantedZnode` is a line after parsing and
  * validation. Errors name the file and the line number.
  */
@@ -21,6 +21,9 @@ const FORMAT = 2
 
 /** The first line of an export. A release that would misread the znodes refuses it. */
 export const EXPORT_HEADER: { readonly exportFormat: number } = { exportFormat: FORMAT }
+
+/** The last line of an export, which shows that it is complete. */
+export const EXPORT_END: { readonly exportEnd: true } = { exportEnd: true }
 
 /**
  * The counters of a znode. A line omits each counter that an import reaches anyway by creating the
@@ -95,11 +98,15 @@ const SHOWN_LENGTH_MAX = 200
  * Parses the lines. Stops reading at the first wrong one.
  *
  * @param name  The name of the file, for messages.
- * @throws Failure (usage) BAD_DATA for the first wrong line, or NEWER_FORMAT.
+ * @throws Failure (usage) BAD_DATA for the first wrong line or an incomplete export, or
+ *   NEWER_FORMAT.
  */
 export async function parseTree(name: string, chunks: Chunks): Promise<readonly WantedZnode[]> {
   const found = new Map<string, WantedZnode>()
   let number = 0
+  let isEmpty = true
+  /** The location of a header whose end line has not come yet. */
+  let begun: string | undefined
   for await (const line of linesOf(chunks, LINE_BYTES_MAX)) {
     number += 1
     const location = `${name}:${number}`
@@ -107,9 +114,18 @@ export async function parseTree(name: string, chunks: Chunks): Promise<readonly 
     const text = line.text.trim()
     if (text === '') continue
     const value = valueIn(location, text)
+    isEmpty = false
     // Exports can be concatenated, so any line may be a header.
     if (typeof value === 'object' && value !== null && 'exportFormat' in value) {
       checkFormat(location, value.exportFormat)
+      checkEnded(begun)
+      begun = location
+      continue
+    }
+    if (typeof value === 'object' && value !== null && 'exportEnd' in value) {
+      if (begun === undefined)
+        throw badLine(location, 'the export is incomplete: it lacks its header')
+      begun = undefined
       continue
     }
     const znode = znodeIn(location, value)
@@ -118,7 +134,15 @@ export async function parseTree(name: string, chunks: Chunks): Promise<readonly 
       throw badLine(location, `${znode.path} is also in ${earlier.location}`)
     found.set(znode.path, znode)
   }
+  if (isEmpty) throw badLine(name, 'it is empty; expected an export')
+  checkEnded(begun)
   return [...found.values()]
+}
+
+function checkEnded(begun: string | undefined): void {
+  if (begun === undefined) return
+  const message = `the export that begins here is incomplete: it lacks its last line, ${JSON.stringify(EXPORT_END)}. The export has failed, or the file was cut`
+  throw badLine(begun, message)
 }
 
 /** Returns the lowest counter that is above all sequence numbers in these names. */

@@ -1,7 +1,8 @@
 /**
- * `vivarium export`: prints a subtree as JSON Lines: a header, and the znodes, parents first.
- * export-format.ts defines the fields, and `vivarium import` reads them. Ephemeral znodes and
- * `/zookeeper` are omitted. `--plain` also omits versions, sequence counters, quotas and due times.
+ * `vivarium export`: prints a subtree as JSON Lines: a header, the znodes, parents first, and an end
+ * line, which a failed export lacks. export-format.ts defines the fields, and `vivarium import` reads
+ * them. Ephemeral znodes and `/zookeeper` are omitted. `--plain` also omits versions, sequence
+ * counters, quotas and due times.
  */
 import { isUtf8 } from 'node:buffer'
 import { queueOfSchedule } from '../../admin/queue-paths.js'
@@ -13,7 +14,6 @@ import {
   isCreatedAsImplicitParent,
   isStillImplicitParent,
 } from '../../core/protocol/retention.js'
-import { parseZnodeName } from '../../recipes/store/key-znodes.js'
 import { OPEN_ACL_TEXT, aclTexts } from '../acl-text.js'
 import { isSet, flagValue } from '../command.js'
 import type { Flags } from '../command.js'
@@ -24,9 +24,10 @@ import type { Output } from '../output.js'
 import { QUOTA_PATH, readQuotas } from './quota-znodes.js'
 import type { QuotaLine } from './quota-znodes.js'
 import { chunksOf, ignoreMissing } from '../commands/read.js'
-import { dueOf, endedFoldersAmong, inQueueOrder, pauseDueOf } from './recipe-times.js'
+import { dueOf, endedFoldersAmong, hasKeys, inQueueOrder, pauseDueOf } from './recipe-times.js'
 import { sequenceOf, subtreeOf } from './subtree.js'
-import { EXPORT_HEADER, sequenceAfter } from './export-format.js'
+import { EXPORT_END, EXPORT_HEADER, sequenceAfter } from './export-format.js'
+import { checkpointOf } from './export-keys.js'
 import type { Counters, ExportLine } from './export-format.js'
 import { openReader } from '../connection/open-reader.js'
 import type { ZnodeReader } from '../connection/znode-reader.js'
@@ -67,6 +68,7 @@ export async function exportTree(
   const run = new Export(reader, output, root, { isServer, isPlain: isSet(flags, 'plain') })
   try {
     reader.checkHasState?.()
+    await reader.sync?.()
     await run.printAll()
   } finally {
     await reader.close()
@@ -107,16 +109,24 @@ class Export {
     const root = this.#root
     const listing = { path: root, ...(await this.#reader.children(root)) }
     if (!this.#isPlain) {
-      const onDenied = (): void =>
-        this.#output.note(`quotas are left out: ${QUOTA_PATH} may not be read`)
+      const onDenied = (): never => {
+        const message = `${QUOTA_PATH} may not be read: add --auth, or --plain to leave out quotas`
+        throw new Failure(EXIT.refused, 'NO_AUTH', message)
+      }
       this.#quotas = new Map((await ignoreMissing(readQuotas(this.#reader), onDenied))?.quotas)
     }
-    this.#output.result(EXPORT_HEADER, () => `${JSON.stringify(EXPORT_HEADER)}\n`)
+    this.#printLine(EXPORT_HEADER)
     await this.#print(this.#exported([listing]))
     for (const path of this.#quotas.keys()) {
       if (root !== '/' && !path.startsWith(`${root}/`)) continue
-      this.#output.note(`the quota of ${path} is left out, because that znode is not exported`)
+      const message = `${path} has a quota, but is missing or ephemeral: remove the quota, or add --plain to leave out quotas`
+      throw new Failure(EXIT.refused, 'INEXACT', message)
     }
+    this.#printLine(EXPORT_END)
+  }
+
+  #printLine(line: object): void {
+    this.#output.result(line, () => `${JSON.stringify(line)}\n`)
   }
 
   /** @param deferred If given, it collects the children, which are then not printed. */
@@ -132,7 +142,7 @@ class Export {
           { ...content, listing: store?.listing ?? content.listing },
           children,
         )
-        this.#output.result(line, () => `${JSON.stringify(line)}\n`)
+        this.#printLine(line)
         if (deferred === undefined) await this.#printSiblings(children)
         else deferred.push(children)
       }
@@ -156,7 +166,7 @@ class Export {
    * write. If that happens during the read, the znodes that remain of the listing lack the older
    * keys, so the read is retried.
    *
-   * @returns `undefined` for any other znode, or if no attempt succeeds.
+   * @returns `undefined` for any other znode.
    */
   async #readStore(
     first: Listing,
@@ -177,11 +187,38 @@ class Export {
       }
       const read = new Set(children.map((child) => nameOf(child.path)))
       if (listing.children.every((name) => read.has(name) || !hasKeys(name)))
-        return { listing, children }
+        return { listing, children: this.#withCheckpoints(children) }
       this.ephemerals = ephemerals
     }
-    this.#output.note(`keys of ${path} may be missing, because it was compacted during each read`)
-    return undefined
+    const message = `${path} was compacted during each of ${STORE_READS_MAX} reads: stop its writers, or make a backup`
+    throw new Failure(EXIT.refused, 'INEXACT', message)
+  }
+
+  /** Replaces the znodes that hold keys by one checkpoint for each kind (export-keys.ts). */
+  #withCheckpoints(children: readonly Listing[]): readonly Listing[] {
+    let result = children
+    for (const kind of ['store', 'limits'] as const) {
+      const isOwn = ({ path }: Listing): boolean =>
+        hasKeys(nameOf(path)) && nameOf(path).startsWith(kind)
+      const own = children.filter(isOwn).map(({ content }) => content!)
+      const [first] = own
+      if (first === undefined) continue
+      const stored = own.map(({ listing: { path }, fields: { data = '' }, stat }) => ({
+        path,
+        data,
+        stat,
+      }))
+      const stat = { ...first.stat, version: 0, aversion: 0, cversion: 0, numChildren: 0 }
+      const checkpoint = checkpointOf(kind, stored).map(({ path, data }): Listing => {
+        const listing = { path, children: [], stat }
+        return {
+          ...listing,
+          content: { ...first, listing, stat, fields: { ...first.fields, data } },
+        }
+      })
+      result = [...result.filter((child) => !isOwn(child)), ...checkpoint]
+    }
+    return result
   }
 
   async #childrenOf({ path: parent, children }: Listing): Promise<readonly Listing[]> {
@@ -253,14 +290,6 @@ class Export {
       due,
     }
   }
-}
-
-/**
- * True for the name of a znode that holds keys of a store or a rate limiter, as opposed to its
- * compaction lock.
- */
-function hasKeys(name: string): boolean {
-  return (parseZnodeName(name)?.role ?? 'lock') !== 'lock'
 }
 
 /**

@@ -55,11 +55,6 @@ export interface PlanContext {
   /** `--raise-existing`: true if the counters of existing znodes are raised too. */
   readonly raisesExisting: boolean
   /**
-   * True if a sequence counter that the file omits is inferred from the sequence numbers in the
-   * children's names.
-   */
-  readonly infers: boolean
-  /**
    * Reports something in the file that the import cannot preserve. `what` completes the sentence
    * "PATH does not keep …".
    */
@@ -202,7 +197,7 @@ async function planExisting(
  */
 function raisesOf(context: PlanContext, znode: ImportZnode, reached: Raises): Raises {
   const { path, wanted, found, children } = znode
-  const { raiseMax, infers, raisesExisting } = context
+  const { raiseMax, raisesExisting } = context
   // An application may use an existing znode, and its watches would fire for each raise.
   const isInUse = found !== undefined && !raisesExisting
   const defaultObstacle = (count: number): string | undefined => {
@@ -223,7 +218,7 @@ function raisesOf(context: PlanContext, znode: ImportZnode, reached: Raises): Ra
     context.lose(znode, `its ${name} ${goal}, because ${obstacle}: it will be ${from}`)
     return 0
   }
-  const inferred = infers ? sequenceAfter(children.map((child) => nameOf(child.path))) : 0
+  const inferred = sequenceAfter(children.map((child) => nameOf(child.path)))
   const isBehind = inferred > reached.sequence
   const sequence = wanted.sequence ?? (isBehind ? inferred : undefined)
   const ofSequence = (count: number): string | undefined => {

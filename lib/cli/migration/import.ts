@@ -4,17 +4,17 @@
  * exists (import-scan.ts), plan the steps (import-plan.ts), and send them (import-writes.ts).
  *
  * Versions and sequence counters cannot be set directly, so they are *raised* by repeated writes. A
- * *loss* is something in the file that cannot be preserved. Each loss is printed as a note; with
- * `--exact`, the import then writes nothing.
+ * *loss* is something in the file that cannot be preserved. Each loss is printed as a note. The
+ * import then writes nothing, unless `--plain` accepts the losses.
  */
 import { createReadStream } from 'node:fs'
-import { KEPT, isCreatedAsImplicitParent } from '../../core/protocol/retention.js'
 import type { ServerSession } from '../connection/server-session.js'
 import { parseInteger, isSet, flagValue } from '../command.js'
 import type { Flags } from '../command.js'
 import { withoutChroot } from '../connect-string.js'
 import { EXIT, Failure, failureOf, usageFailure } from '../failure.js'
 import type { ExitCode } from '../failure.js'
+import { checkConflicts, withForeignSession } from './import-conflicts.js'
 import { ImportedDelays } from './import-delays.js'
 import { DirectoryTarget } from './import-directory.js'
 import { planImport } from './import-plan.js'
@@ -29,7 +29,7 @@ import type { Step } from './import-znode.js'
 import { Interruption } from '../interruption.js'
 import type { Output } from '../output.js'
 import { openRemote } from '../connection/remote.js'
-import { timesLostIn } from './recipe-times.js'
+import { timesLostIn, timesMissingIn } from './recipe-times.js'
 import { subtreeOf } from './subtree.js'
 import { truncate, parseTree } from './export-format.js'
 import type { WantedZnode } from './export-format.js'
@@ -49,9 +49,7 @@ export async function importTree(
     '--raise-max',
     flagValue(flags, 'raise-max') ?? String(RAISE_MAX_DEFAULT),
   )
-  const isPlain = isSet(flags, 'plain')
-  const lines = withMissingTimers(await readLines(file))
-  const wanted = isPlain ? lines.map(plain) : lines
+  const wanted = withMissingTimers(await readLines(file)).map(withForeignSession)
   const dir = flagValue(flags, 'dir')
   if (dir !== undefined) checkIdentities(wanted)
   const remote = dir === undefined ? await openRemote(flags) : undefined
@@ -62,18 +60,23 @@ export async function importTree(
   try {
     const lose = (znode: ImportZnode, what: string): void => printer.lose(znode, what)
     const raisesExisting = isSet(flags, 'raise-existing')
-    const context = { target, raiseMax, raisesExisting, infers: !isPlain, lose }
+    const context = { target, raiseMax, raisesExisting, lose }
+    const isDryRun = isSet(flags, 'dry-run')
+    if (!isDryRun) await reader.sync?.()
     const scan = await scanTarget(reader, root, wanted, delays)
+    await checkConflicts(reader, scan)
     const steps = await planImport(context, reader, scan)
-    if (printer.losses > 0 && isSet(flags, 'exact')) {
-      const message = 'the notes above name what cannot be kept, so --exact has written nothing'
+    for (const znode of scan.all.values())
+      for (const what of timesMissingIn(znode)) lose(znode, what)
+    if (printer.losses > 0 && !isSet(flags, 'plain')) {
+      const message =
+        'the notes above name what cannot be kept, so nothing was written: add --plain to import without it'
       throw new Failure(EXIT.refused, 'INEXACT', message)
     }
-    // No import can preserve the timestamps of znodes, so `--exact` tolerates these losses.
+    // No import can preserve the timestamps of znodes, so these losses are only named.
     for (const znode of scan.all.values())
       for (const what of timesLostIn(znode)) printer.noteLoss(znode, what)
     printer.announce(steps)
-    const isDryRun = isSet(flags, 'dry-run')
     if (isDryRun) for (const step of steps) printer.made(step)
     else if (steps.length > 0) await write(target, steps, delays, printer)
     const made = isDryRun ? 'would be made' : 'made'
@@ -87,8 +90,7 @@ export async function importTree(
 
 function targetOf(flags: Flags, client: ServerSession | undefined): ImportTarget {
   if (client === undefined) return new DirectoryTarget(flagValue(flags, 'dir') ?? '', flags)
-  const onlyPrints = isSet(flags, 'dry-run') && !isSet(flags, 'exact')
-  return onlyPrints ? DRY_RUN_TARGET : new ServerTarget(client)
+  return isSet(flags, 'dry-run') ? DRY_RUN_TARGET : new ServerTarget(client)
 }
 
 async function readLines(file: string): Promise<readonly WantedZnode[]> {
@@ -98,20 +100,6 @@ async function readLines(file: string): Promise<readonly WantedZnode[]> {
   } catch (error) {
     if (error instanceof Failure) throw error
     throw new Failure(EXIT.usage, 'BAD_ARGUMENTS', `${file}: ${failureOf(error).message}`, error)
-  }
-}
-
-/**
- * For `--plain`: drops the counters, the quota and the due time, and turns an implicit parent of a
- * recipe into a persistent znode.
- */
-function plain({ location, path, data, acl, retention }: WantedZnode): WantedZnode {
-  return {
-    location,
-    path,
-    data,
-    acl,
-    retention: isCreatedAsImplicitParent(retention) ? KEPT : retention,
   }
 }
 
@@ -178,7 +166,7 @@ class Printer implements Report {
     }
     if (raises > RAISES_WARNING_THRESHOLD) {
       this.#output.note(
-        `raising versions and sequence counters takes ${raises} writes (--plain leaves them out)`,
+        `raising versions and sequence counters takes ${raises} writes (--raise-max 0 --plain leaves them out)`,
       )
     }
   }

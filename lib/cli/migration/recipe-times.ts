@@ -6,7 +6,9 @@
  *   exported lines.
  * - The end of an item's delay or of a queue's timed pause is preserved as the field `due`
  *   (import-delays.ts).
- * - Everything else is lost, and `timesLostIn` describes it for the user.
+ * - The expiry of a key is preserved in a checkpoint (export-keys.ts).
+ * - `timesLostIn` describes the times that no import can preserve, and `timesMissingIn` those that
+ *   a file lacks.
  */
 import { queueOfCompleted } from '../../admin/queue-paths.js'
 import { nameOf, parentOf } from '../../core/protocol/path.js'
@@ -25,7 +27,7 @@ import {
 import type { ItemName } from '../../recipes/queue/znodes/queue-format.js'
 import { decodeCommands } from '../../recipes/store/key-commands.js'
 import { parseZnodeName } from '../../recipes/store/key-znodes.js'
-import type { CommandBatch } from '../../recipes/store/key-znodes.js'
+import type { CommandBatch, Part } from '../../recipes/store/key-znodes.js'
 import type { WireStat } from '../../shell/jute/records.js'
 import { ignore } from '../../app/api/ignored-errors.js'
 import type { ImportZnode } from './import-scan.js'
@@ -83,7 +85,7 @@ export function inQueueOrder<T extends Znode>(siblings: readonly T[]): T[] {
  * True if a queue orders this znode by creation: a dead letter, or an item or an index entry (of an
  * id or key) below `temporary`.
  */
-function isOrderedByCreation(path: string): boolean {
+export function isOrderedByCreation(path: string): boolean {
   if (nameOf(parentOf(path)) !== TEMPORARY_ITEMS) return isDeadLetter(path)
   return isMarker(nameOf(path)) || itemAt(path) !== undefined
 }
@@ -114,29 +116,52 @@ function isDeadLetter(path: string): boolean {
 }
 
 /**
- * Describes what a recipe loses because the newly created children of this znode get new
- * timestamps.
+ * True for the name of a znode that holds keys of a store or a rate limiter, as opposed to its
+ * compaction lock.
  */
-export function timesLostIn({ children }: ImportZnode): Set<string> {
-  const created = children.filter(({ found }) => found === undefined)
-  const losses = new Set(created.flatMap((child) => timeLostBy(child) ?? []))
+export function hasKeys(name: string): boolean {
+  return (parseZnodeName(name)?.role ?? 'lock') !== 'lock'
+}
+
+/**
+ * Describes what a queue loses because the newly created children of this znode get new timestamps.
+ */
+export function timesLostIn(znode: ImportZnode): Set<string> {
+  return new Set(createdIn(znode).flatMap((child) => timeLostBy(child) ?? []))
+}
+
+/** Describes what a recipe loses because the file lacks it. A complete export has all of this. */
+export function timesMissingIn(znode: ImportZnode): Set<string> {
+  const created = createdIn(znode)
+  const losses = new Set(created.flatMap((child) => timeMissingIn(child) ?? []))
   if (isOutOfOrder(created)) losses.add('the order of its items, because the file lacks it')
+  const hasBatches = created.some(({ path }) => parseZnodeName(nameOf(path))?.role === 'batch')
+  if (hasBatches && znode.children.some(hasExpiry)) {
+    losses.add(
+      'the times of its latest writes, because the file lacks them: their ttl or interval begins again, so expired keys and values can return',
+    )
+  }
   return losses
 }
 
-function timeLostBy({ path, wanted: { due, version = 0, data } }: ImportZnode): string | undefined {
-  const item = itemAt(path)
-  if (item !== undefined && item.delayMs > 0 && due === undefined)
-    return 'the times of its delayed items: without "due", each delay begins again'
-  if (item?.delayMs === 0 && version > 0)
+function createdIn({ children }: ImportZnode): ImportZnode[] {
+  return children.filter(({ found }) => found === undefined)
+}
+
+function timeLostBy({ path, wanted: { version = 0 } }: ImportZnode): string | undefined {
+  if (itemAt(path)?.delayMs === 0 && version > 0)
     return 'the times of its failures: the delay before each retry begins again'
-  if (isTimedPause(path) && due === undefined)
-    return 'the end of its timed pause: without "due", the pause begins again'
   if (isDeadLetter(path)) return 'the times of its dead letters: they get the time of the import'
   if (isCompleted(path))
     return 'the times at which its jobs were completed: they get the time of the import'
-  if (parseZnodeName(nameOf(path))?.role === 'batch' && hasExpiry(data))
-    return 'the times of its latest writes: their ttl or interval begins again, so expired keys and values can return'
+  return undefined
+}
+
+function timeMissingIn({ path, wanted: { due } }: ImportZnode): string | undefined {
+  if (due !== undefined) return undefined
+  if ((itemAt(path)?.delayMs ?? 0) > 0)
+    return 'the times of its delayed items: without "due", each delay begins again'
+  if (isTimedPause(path)) return 'the end of its timed pause: without "due", the pause begins again'
   return undefined
 }
 
@@ -157,18 +182,21 @@ function isOutOfOrder(siblings: readonly ImportZnode[]): boolean {
   })
 }
 
-/** True if a batch of commands of a store or a rate limiter contains one whose effect expires. */
-function hasExpiry(batch: Uint8Array | undefined): boolean {
+/** True for a batch or a checkpoint of a store or a rate limiter in which something expires. */
+function hasExpiry({ path, wanted }: ImportZnode): boolean {
+  if (!hasKeys(nameOf(path))) return false
   try {
-    const { commands } = JSON.parse(new TextDecoder().decode(batch)) as CommandBatch
-    return decodeCommands(commands).some(
+    const content = JSON.parse(new TextDecoder().decode(wanted.data)) as CommandBatch | Part
+    if ('items' in content)
+      return content.items.some((item) => !('results' in item) && item[3] !== null)
+    return decodeCommands(content.commands).some(
       (command) =>
         command.kind === 'touch' ||
         command.kind === 'take' ||
         ('ttlMs' in command && command.ttlMs > 0),
     )
   } catch (error) {
-    ignore(error, 'parse a batch of commands', 'SyntaxError', 'TypeError', 'BAD_DATA')
+    ignore(error, 'parse the keys of a store', 'SyntaxError', 'TypeError', 'BAD_DATA')
     return false
   }
 }

@@ -233,7 +233,11 @@ export function lockPath({ path, kind }: KeySetRef): string {
 }
 
 /** Returns the path of a checkpoint's part, or of its head if `part` is omitted. */
-export function checkpointPath({ path, kind }: KeySetRef, position: number, part?: number): string {
+export function checkpointPath(
+  { path, kind }: Omit<KeySetRef, 'session'>,
+  position: number,
+  part?: number,
+): string {
   return joinPath(path, `${kind}-keys-${position}${part === undefined ? '' : `-${part}`}`)
 }
 
@@ -287,11 +291,23 @@ export function createCheckpointPart(
 ): Op {
   const [index, head] = typeof part === 'number' ? [part, {}] : [undefined, part]
   const path = checkpointPath(keySet, position, index)
+  return op.create(path, checkpointText(position, head, items), { acl: keySet.source.childAcl() })
+}
+
+/** Returns the JSON of a checkpoint's head, or of a part if `head` is empty. */
+export function checkpointText(
+  position: number,
+  head: Partial<CheckpointHead>,
+  items: readonly string[],
+): string {
   const format = position < ZXID_POSITIONS ? FORMAT : UNNUMBERED_FORMAT
   const start = JSON.stringify({ format, ...head }).slice(0, -1)
-  return op.create(path, `${start},"items":[${items.join(',')}]}`, {
-    acl: keySet.source.childAcl(),
-  })
+  return `${start},"items":[${items.join(',')}]}`
+}
+
+/** Returns the version of the values that a batch writes. */
+export function versionOf(position: number, { seen }: CommandBatch): string {
+  return [position, typeof seen === 'string' ? seen : seen.toString(36)].join('-')
 }
 
 /**
@@ -315,12 +331,15 @@ export function readKeysZnode<T, R>(
 ): R {
   // With an encoding, the tree would keep the decoded text as long as the znode exists.
   const { data, stat } = session.local.getDataSync(path)
-  return asKeysData(path, () => {
-    const content = JSON.parse(data.toString()) as T & { readonly format?: unknown }
-    if (content.format !== FORMAT && content.format !== UNNUMBERED_FORMAT)
-      throw new TypeError(`its format is neither ${FORMAT} nor ${UNNUMBERED_FORMAT}`)
-    return use(content, stat, data.length)
-  })
+  return asKeysData(path, () => use(parseKeysData(data.toString()) as T, stat, data.length))
+}
+
+/** Parses the JSON of a key set's znode, and throws if it has an unknown format. */
+export function parseKeysData(text: string): unknown {
+  const content = JSON.parse(text) as { readonly format?: unknown }
+  if (content.format !== FORMAT && content.format !== UNNUMBERED_FORMAT)
+    throw new TypeError(`its format is neither ${FORMAT} nor ${UNNUMBERED_FORMAT}`)
+  return content
 }
 
 /**

@@ -28,7 +28,7 @@ import {
   isIntact,
   readHeader,
 } from './backup-format.js'
-import type { BackupEnd, BackupPart, FrameHeader } from './backup-format.js'
+import type { BackupEnd, BackupOrigin, BackupPart, FrameHeader } from './backup-format.js'
 import { FORMAT_VERSION, OLDEST_FORMAT_VERSION } from './database-file.js'
 import { openOwnFile } from './file-access.js'
 import { StorageError, storageErrorOf } from './storage-error.js'
@@ -166,8 +166,9 @@ export class BackupWriter {
     }
     this.#frameIndex += 1
     await this.#write(frame)
-    if (header.kind !== 'end') return
-    const part = decodePart('end', bytes)
+    if (header.kind !== 'about' && header.kind !== 'end') return
+    const part = decodePart(header.kind, bytes)
+    if (part.kind === 'about') checkSameEnsemble(this.#path, part.origin)
     if (part.kind === 'end') this.#end = part.end
   }
 
@@ -203,7 +204,7 @@ export class BackupWriter {
 
 /**
  * @throws StorageError if the backup cannot be written, or would replace a file that is not a
- *   backup.
+ *   backup of the same ensemble.
  */
 export function writeBackupSync(path: string, parts: Iterable<BackupPart>): WrittenBackup {
   const temporary = temporaryNameOf(path)
@@ -216,6 +217,7 @@ export function writeBackupSync(path: string, parts: Iterable<BackupPart>): Writ
       appendFileSync(file, MAGIC)
       bytes = MAGIC.length
       for (const part of parts) {
+        if (part.kind === 'about') checkSameEnsemble(path, part.origin)
         const frame = encoder.encode(part)
         appendFileSync(file, frame)
         bytes += frame.length
@@ -246,6 +248,29 @@ function checkReplaceable(path: string): void {
     'STORAGE',
     `${path} exists and is not a backup; choose another path for the backup`,
   )
+}
+
+/** Throws if `path` has a backup of another ensemble, which may be the only copy of its data. */
+function checkSameEnsemble(path: string, { clusterId }: BackupOrigin): void {
+  const found = clusterIdIn(path)
+  if (found === undefined || found === clusterId) return
+  throw new StorageError(
+    'STORAGE',
+    `${path} is a backup of the ensemble ${found}, but this is the ensemble ${clusterId}; move that file aside, or choose another path for the backup`,
+  )
+}
+
+/** Reads only the header of a backup. Returns `undefined` if there is none, or it is damaged. */
+function clusterIdIn(path: string): string | undefined {
+  if (statSync(path, { throwIfNoEntry: false }) === undefined) return undefined
+  try {
+    const [first] = framesIn(path)
+    const part = decodePart('about', first!.bytes)
+    return part.kind === 'about' ? part.origin.clusterId : undefined
+  } catch (error) {
+    ignore(error, 'read the header of a backup that is replaced', 'DAMAGED')
+    return undefined
+  }
 }
 
 function isBackup(path: string): boolean {

@@ -20,6 +20,7 @@ import { vivarium } from './support.js'
 
 const DRY = { 'dry-run': true }
 const HEADER = '{"exportFormat":2}'
+const END = '{"exportEnd":true}'
 const EPHEMERAL = 'note: 1 ephemeral znodes are left out'
 const NO_KINDS =
   'note: a server does not tell which znodes are containers or have a time to live: --dir does'
@@ -52,12 +53,12 @@ test.serial('an import announces temporary ACLs and many writes', async (t) => {
   const planned = ['create /a', 'version /a', 'sequence /a', summary]
   t.deepEqual(await imported(raised(99_998), DRY), planned)
   t.deepEqual(await imported(raised(99_999), DRY), [
-    'note: raising versions and sequence counters takes 100001 writes (--plain leaves them out)',
+    'note: raising versions and sequence counters takes 100001 writes (--raise-max 0 --plain leaves them out)',
     ...planned,
   ])
-  t.deepEqual(await imported(raised(10_000_001), { exact: true }), [
+  t.deepEqual(await imported(raised(10_000_001)), [
     'note: f:1: /a does not keep its version 10000001, because it would have to grow by more than 10000000 (see --raise-max): it will be 0',
-    '1 INEXACT: the notes above name what cannot be kept, so --exact has written nothing',
+    '1 INEXACT: the notes above name what cannot be kept, so nothing was written: add --plain to import without it',
   ])
   t.regex((await imported(raised(3), { ...DRY, 'raise-max': '2' }))[0]!, /by more than 2 /)
   await zk.create('/root')
@@ -69,14 +70,15 @@ test.serial('an import announces temporary ACLs and many writes', async (t) => {
     '{"action":"acl","path":"/a"}',
     'note: 2 znodes read, 3 changes made',
   ])
-  const counted = { path: '/', scaffold: true, version: 2, quota: { count: 9 } }
+  const counted = { path: '/', version: 2, quota: { count: 9 } }
   const child = { path: '/0000000005', data: 'x', ttl: 1e9 }
-  await imported([counted, child], { plain: true }, '/plain')
+  await imported([counted, child], { plain: true, 'raise-max': '0' }, '/plain')
   await zk.sync()
   t.deepEqual(await exported({ dir }, '/plain'), [
     HEADER,
-    '{"path":"/","sequence":1}',
+    '{"path":"/","sequence":1,"quota":{"count":9,"enforced":false}}',
     '{"path":"/0000000005","data":"x","ttl":1000000000}',
+    END,
   ])
   t.is(process.listenerCount('SIGINT'), listeners)
 })
@@ -111,54 +113,62 @@ test.serial('a failed import names the cause, and what it may have changed', asy
   t.regex(output.text, /^note: this change may have been made: create \/n\d+$/m)
 })
 
-test.serial('an export names what it leaves out, and refuses a hidden ACL', async (t) => {
-  const { zk, dir, server, exported } = await start(t)
-  for (const path of ['/a', '/a/count', '/a/gone', '/a/soft', '/ab']) await zk.create(path)
-  await zk.create('/a/own', '', { ephemeral: true })
-  await zk.setQuota('/a/count', { hardCount: 5 })
-  for (const path of ['/a/gone', '/a/soft', '/ab']) await zk.setQuota(path, { count: 5 })
-  for (const path of ['/a/gone', '/ab']) await zk.delete(path)
-  const gone = (path: string): string =>
-    `note: the quota of ${path} is left out, because that znode is not exported`
-  t.deepEqual(await exported(server, '/a'), [
-    HEADER,
-    '{"path":"/","sequence":4}',
-    'note: a server does not tell whether the quota of /a/count holds without enforceQuota: --dir does',
-    '{"path":"/count","quota":{"hardCount":5}}',
-    '{"path":"/soft","quota":{"count":5}}',
-    gone('/a/gone'),
-    EPHEMERAL,
-    NO_KINDS,
-  ])
-  const notes = (await exported({ dir })).filter((line) => line.startsWith('note'))
-  t.deepEqual(notes, [gone('/a/gone'), gone('/ab'), EPHEMERAL])
-  await zk.setACL('/zookeeper/quota', acl.world(PERMS.ADMIN))
-  t.deepEqual(await exported(server, '/a/soft'), [
-    'note: quotas are left out: /zookeeper/quota may not be read',
-    HEADER,
-    '{"path":"/"}',
-    NO_KINDS,
-  ])
-  t.deepEqual(await exported({ ...server, plain: true }, '/a/soft'), [
-    HEADER,
-    '{"path":"/"}',
-    NO_KINDS,
-  ])
-  await zk.create('/hidden', '', { acl: [...acl.readOnly, ...acl.digest('ann', 'secret')] })
-  t.deepEqual(await exported({ ...server, plain: true }, '/hidden'), [
-    HEADER,
-    '1 NO_AUTH: the ACL of /hidden is hidden: add --auth with a user who may change it',
-  ])
-})
+test.serial(
+  'an export names what it leaves out, and fails if it would lose a quota or an ACL',
+  async (t) => {
+    const { zk, dir, server, exported } = await start(t)
+    for (const path of ['/a', '/a/count', '/a/gone', '/a/soft', '/ab']) await zk.create(path)
+    await zk.create('/a/own', '', { ephemeral: true })
+    await zk.setQuota('/a/count', { hardCount: 5 })
+    for (const path of ['/a/gone', '/a/soft', '/ab']) await zk.setQuota(path, { count: 5 })
+    for (const path of ['/a/gone', '/ab']) await zk.delete(path)
+    const gone = (path: string): string =>
+      `1 INEXACT: ${path} has a quota, but is missing or ephemeral: remove the quota, or add --plain to leave out quotas`
+    t.is((await exported(server, '/a')).at(-1), gone('/a/gone'))
+    await zk.removeQuota('/a/gone')
+    t.deepEqual(await exported(server, '/a'), [
+      HEADER,
+      '{"path":"/","sequence":4}',
+      'note: a server does not tell whether the quota of /a/count holds without enforceQuota: --dir does',
+      '{"path":"/count","quota":{"hardCount":5}}',
+      '{"path":"/soft","quota":{"count":5}}',
+      END,
+      EPHEMERAL,
+      NO_KINDS,
+    ])
+    t.is((await exported({ dir })).at(-1), gone('/ab'))
+    await zk.setACL('/zookeeper/quota', acl.world(PERMS.ADMIN))
+    t.deepEqual(await exported(server, '/a/soft'), [
+      '1 NO_AUTH: /zookeeper/quota may not be read: add --auth, or --plain to leave out quotas',
+    ])
+    t.deepEqual(await exported({ ...server, plain: true }, '/a/soft'), [
+      HEADER,
+      '{"path":"/"}',
+      END,
+      NO_KINDS,
+    ])
+    await zk.create('/hidden', '', { acl: [...acl.readOnly, ...acl.digest('ann', 'secret')] })
+    t.deepEqual(await exported({ ...server, plain: true }, '/hidden'), [
+      HEADER,
+      '1 NO_AUTH: the ACL of /hidden is hidden: add --auth with a user who may change it',
+    ])
+  },
+)
 
 test.serial('an export reads a compacted store again, up to 50 times', async (t) => {
   const dir = temporaryDirectory(t)
+  const head = '{"format":1,"time":1,"shiftMs":0,"parts":0,"keys":1,"items":[["k",1,"v",null]]}'
   let listings: (string[] | undefined)[] = []
   await standIn(t, dir, 1, (query) => {
-    if (!('path' in query)) return { status: { id: 1 } }
+    if (!('path' in query)) return { status: { id: 1, state: { zxid: 1 } }, synced: 1 }
     const { ask, path } = query
     const stat = statOf({ ephemeralOwner: Number(path === '/s/own') })
-    const found = { stat, acl: acl.open, children: [] }
+    const found = {
+      stat,
+      acl: acl.open,
+      children: [],
+      ...(path.includes('keys') && { data: btoa(head) }),
+    }
     // The lock is gone at once, and a batch between its listing and its read.
     if (ask === 'znode') return { znode: path.includes('batch') ? null : found }
     if (path !== '/s') return { children: path.includes('compacting') ? null : found }
@@ -172,14 +182,18 @@ test.serial('an export reads a compacted store again, up to 50 times', async (t)
   }
   const root = '{"path":"/"}'
   const compacted = ['own', 'store-compacting', 'store-keys-1']
-  t.deepEqual(await exported(49, compacted), [HEADER, root, '{"path":"/store-keys-1"}', EPHEMERAL])
-  t.deepEqual(await exported(50, compacted), [
+  t.deepEqual(await exported(49, compacted), [
     HEADER,
-    'note: keys of /s may be missing, because it was compacted during each read',
     root,
+    JSON.stringify({ path: '/store-keys-1', data: head }),
+    END,
     EPHEMERAL,
   ])
-  t.deepEqual(await exported(0), [HEADER, root, EPHEMERAL])
+  t.deepEqual(await exported(50, compacted), [
+    HEADER,
+    '1 INEXACT: /s was compacted during each of 50 reads: stop its writers, or make a backup',
+  ])
+  t.deepEqual(await exported(0), [HEADER, root, END, EPHEMERAL])
 })
 
 test.serial('resources are listed by name, and an unknown name gets the known ones', async (t) => {

@@ -62,6 +62,7 @@ test('an exported subtree can be imported elsewhere, edited, and imported again'
     { path: '/bytes', base64: '/wA=' },
     { path: '/seen', data: 'x', acl: ['world:anyone:r'] },
     { path: '/short', data: '', ttl: 1e9 },
+    { exportEnd: true },
   ])
   const file = join(temporaryDirectory(t), 'app.jsonl')
   writeFileSync(file, exported.stdout)
@@ -79,7 +80,7 @@ test('an exported subtree can be imported elsewhere, edited, and imported again'
   )
   t.regex(
     bad.stderr,
-    /standard input:6: \/other\/x, the parent of \/other\/x\/y, neither exists nor is in the file/,
+    /standard input:7: \/other\/x, the parent of \/other\/x\/y, neither exists nor is in the file/,
   )
   t.is(zk.existsSync('/other'), null)
   t.true(zk.replica.status().lastZxid - lastZxid <= 2)
@@ -105,7 +106,7 @@ test('a subtree can be imported into a running ensemble by its directory alone',
   t.is(made.stdout, changes, made.stderr)
   t.is(
     (await vivarium(['export', '--plain', '--dir', dir, '/app'])).stdout,
-    `{"exportFormat":2}\n${input}\n`,
+    `{"exportFormat":2}\n${input}\n{"exportEnd":true}\n`,
   )
   t.is((await vivarium(['import', '--dir', dir, '/app'], input)).stdout, '')
 

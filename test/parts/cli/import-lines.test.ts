@@ -158,8 +158,22 @@ test('an import names the times that a queue loses, for new znodes only', (t) =>
 })
 
 test('an export is read with and without its header, and a newer one is refused', async (t) => {
-  const read = (header: string) => parseTree('f', [Buffer.from(`${header}\n{"path":"/a"}`)])
-  t.deepEqual(await read('{"exportFormat":2}'), await read(''))
+  const read = (header: string, end = '') =>
+    parseTree('f', [Buffer.from(`${header}\n{"path":"/a"}\n${end}`)])
+  t.deepEqual(await read('{"exportFormat":2}', '{"exportEnd":true}'), await read(''))
   await t.throwsAsync(read('{"exportFormat":3}'), { code: 'NEWER_FORMAT', message: /^f:1: / })
   await t.throwsAsync(read('{"exportFormat":"2"}'), { code: 'BAD_DATA' })
+})
+
+test('an export that is cut at any byte is refused, also before another one', async (t) => {
+  const text = '{"exportFormat":2}\n{"path":"/"}\n{"path":"/a"}\n{"exportEnd":true}'
+  const read = (file: string) => parseTree('f', [Buffer.from(file)])
+  const other = '{"exportFormat":2}\n{"path":"/b"}\n{"exportEnd":true}'
+  t.is((await read(`${text}\n${other}`)).length, 3)
+  for (let at = 0; at < text.length; at++) {
+    await t.throwsAsync(read(text.slice(0, at)), { code: 'BAD_DATA' })
+    if (at === 0) continue
+    await t.throwsAsync(read(text.slice(at)), { code: 'BAD_DATA' })
+    await t.throwsAsync(read(`${text.slice(0, at)}\n${other}`), { code: 'BAD_DATA' })
+  }
 })

@@ -66,7 +66,7 @@ async function plan(lines: object[], znodes: Znodes = {}, own: Options = {}): Pr
   }
   const losses: string[] = []
   const lose = (_: unknown, what: string): void => void losses.push(what)
-  const context = { target, raiseMax: 2e6, raisesExisting: false, infers: true, lose, ...own }
+  const context = { target, raiseMax: 2e6, raisesExisting: false, lose, ...own }
   try {
     const scan = await scanTarget(reader, '/', await wantedOf(lines), new ImportedDelays())
     const steps = await planImport(context, reader, scan)
@@ -199,7 +199,6 @@ test('a counter is raised up to the limits, also across an overflow, and never l
     )
   t.deepEqual(await numbered(10, {}, { raiseMax: 10 }), ['sequence /a +20: …'])
   t.deepEqual(await numbered(11, {}, { raiseMax: 10 }), [`its sequence counter 12, ${far}`])
-  t.deepEqual(await numbered(11, {}, { infers: false }), [])
   t.regex((await numbered(0, { sequence: 2 })).join(), /^its sequence counter 2, because the znode/)
   t.deepEqual(await numbered(1e6), ['sequence /a +2000000: …'])
   t.deepEqual(await numbered(1e6 + 1, { sequence: 1e6 + 2 }), ['sequence /a +2000002: …'])

@@ -12,6 +12,7 @@ import {
   inQueueOrder,
   pauseDueOf,
   timesLostIn,
+  timesMissingIn,
 } from '../../../lib/cli/migration/recipe-times.js'
 import { readerOf, statOf, wantedOf } from './import-fakes.js'
 import type { Znodes } from './import-fakes.js'
@@ -130,7 +131,7 @@ test('an import names each time that a recipe loses, and no other', async (t) =>
   const temporary = (...ends: string[]): object[] =>
     ends.map((end) => ({ path: `/temporary/item-0100-${end}` }))
   const writes =
-    'the times of its latest writes: their ttl or interval begins again, so expired keys and values can return'
+    'the times of its latest writes, because the file lacks them: their ttl or interval begins again, so expired keys and values can return'
   const order = 'the order of its items, because the file lacks it'
   const delays = 'the times of its delayed items: without "due", each delay begins again'
   const failures = 'the times of its failures: the delay before each retry begins again'
@@ -146,6 +147,13 @@ test('an import names each time that a recipe loses, and no other', async (t) =>
     [batch(['set', 'k', 1, 1, 0]), writes],
     [batch(['set', 'k', 1, 0, 0])],
     [batch(['touch', 'k', 1], 'keys-1')],
+    [
+      [
+        ...batch(['add', 'k', 1, 0, 0]),
+        { path: '/store-keys-0', data: '{"items":[["k",1,"v",5]]}' },
+      ],
+      writes,
+    ],
     [batch(['unknown', 'k'])],
     [temporary('17.10', '17.9'), order],
     [[{ path: '/temporary/key=a,7.2,' }, { path: '/temporary/key=b,7.1,' }], order],
@@ -154,6 +162,10 @@ test('an import names each time that a recipe loses, and no other', async (t) =>
   ]
   for (const [lines, ...expected] of rows) {
     const children = (await wantedOf(lines)).map((wanted) => ({ path: wanted.path, wanted }))
-    t.deepEqual([...timesLostIn({ children } as never)], expected, JSON.stringify(lines))
+    t.deepEqual(
+      [timesLostIn, timesMissingIn].flatMap((find) => [...find({ children } as never)]),
+      expected,
+      JSON.stringify(lines),
+    )
   }
 })

@@ -90,9 +90,9 @@ test.serial('a copy has the same counters, versions, kinds, ACLs and quotas', as
     ['/c', ...connect, ...ANN, '/c'],
     ['/chroot/d', ...chrooted, '/d'],
   ] as const) {
-    await must(t, ['import', '--exact', ...target], file)
+    await must(t, ['import', ...target], file)
     t.is(await must(t, ['export', ...dir, root]), file, root)
-    t.is(await must(t, ['import', '--exact', ...connect, ...SUPER, root], file), '')
+    t.is(await must(t, ['import', ...connect, ...SUPER, root], file), '')
   }
   const overServer = await must(t, ['export', ...connect, ...SUPER, '/app'])
   t.is(await must(t, ['export', ...chrooted, ...SUPER, '/d']), overServer)
@@ -104,6 +104,7 @@ const withApache = missing === undefined ? test.serial : test.serial.skip
 const reason = missing === undefined ? '' : `: skipped, ${missing}`
 
 const HEADER = '{"exportFormat":2}\n'
+const END = '{"exportEnd":true}\n'
 const DAY_MS = 86_400_000
 
 async function movesQueue(t: ExecutionContext, address: string): Promise<void> {
@@ -120,7 +121,7 @@ async function movesQueue(t: ExecutionContext, address: string): Promise<void> {
   const file = fileOf(
     ...lines.map((line) => ({ ...line, due: line.due && line.due - 10 * DAY_MS })),
   )
-  const command = ['import', '--exact', '--connect', address, '/q']
+  const command = ['import', '--connect', address, '/q']
   const { stdout, stderr } = await vivarium(command, file)
   t.notRegex(stderr, /not keep/)
   t.is(await must(t, command, file), '')
@@ -168,11 +169,11 @@ test.serial('a timed pause ends at the same time, and shortens no other', async 
     const expected = queue === '/longer' ? longerEnd : endOf('/q') - 10 * DAY_MS
     t.true(Math.abs(endOf(queue) - expected) < 60_000, queue)
   }
-  await must(t, ['import', '--exact', ...connect, '/over'], fileAfter(31))
+  await must(t, ['import', ...connect, '/over'], fileAfter(31))
   t.false(await new PersistentQueue(zk, '/over').isPaused())
 })
 
-test.serial('notes name the times that recipes lose, and the file is imported', async (t) => {
+test.serial('notes name the times that recipes lose, and --plain imports the file', async (t) => {
   const { zk, connect } = await start(t)
   await new Store(zk, '/old/logins').set('k', 1, { ttl: DAY_MS })
   await new Store(zk, '/old/lasting').set('k', 1)
@@ -187,15 +188,15 @@ test.serial('notes name the times that recipes lose, and the file is imported', 
     { path: '/temporary/item-0100-after-5000-7.3' },
   )
   const file = (await must(t, ['export', ...connect, '/old'])) + queue
-  const { code, stderr } = await vivarium(['import', '--exact', ...connect, '/new'], file)
+  t.like(await vivarium(['import', ...connect, '/new'], file), { code: 1, stdout: '' })
+  const { code, stderr } = await vivarium(['import', '--plain', ...connect, '/new'], file)
   t.is(code, 0, stderr)
   t.deepEqual(stderr.match(/\S+ does not keep [\w ]+/g), [
-    '/new/logins does not keep the times of its latest writes',
-    '/new/dead does not keep the times of its dead letters',
     '/new/locks does not keep the end of its timed pause',
-    '/new/temporary does not keep the times of its failures',
     '/new/temporary does not keep the times of its delayed items',
     '/new/temporary does not keep the order of its items',
+    '/new/dead does not keep the times of its dead letters',
+    '/new/temporary does not keep the times of its failures',
   ])
 })
 
@@ -214,7 +215,10 @@ withApache(`a subtree moves out to Apache ZooKeeper${reason}`, async (t) => {
   t.regex(await refusal(file), /input:6: the server has no times to live/)
   t.regex(await refusal(fileOf({ path: '/', acl: ['digets:a:r'] })), /input:1: the ACL entry/)
   t.regex(await refusal(fileOf({ path: '/', data: 'x'.repeat(2 ** 20) })), /input:1: .*maxbuffer/)
-  const made = await vivarium(['import', ...apache, '/app'], file.replace(',"ttl":1000000000', ''))
+  const made = await vivarium(
+    ['import', '--plain', ...apache, '/app'],
+    file.replace(',"ttl":1000000000', ''),
+  )
   t.regex(made.stderr, /\/app\/made does not keep its kind/)
   const original = await must(t, ['export', ...connect, ...SUPER, '/app'])
   t.is(await must(t, ['export', ...apache, ...SUPER, '/app']), original)
@@ -254,10 +258,10 @@ test.serial(
   async (t) => {
     const { zk, dir, connect } = await start(t)
     await must(t, ['import', ...connect, '/old'], FIRST_FORMAT)
-    t.is(await must(t, ['export', '--plain', ...dir, '/old']), HEADER + FIRST_FORMAT)
+    t.is(await must(t, ['export', '--plain', ...dir, '/old']), HEADER + FIRST_FORMAT + END)
     await zk.setData('/old', 'text')
     t.is(await zk.create('/old/box/n-', '', { sequential: true }), '/old/box/n-0000000008')
-    t.is(await must(t, ['import', '--exact', ...dir, '/old'], FIRST_FORMAT), '')
+    t.is(await must(t, ['import', ...dir, '/old'], FIRST_FORMAT), '')
   },
 )
 
@@ -265,7 +269,7 @@ test.serial('data of 4 MiB is taken by a directory', async (t) => {
   const { dir } = await start(t)
   const file = fileOf({ path: '/', data: 'x'.repeat(2 ** 22), version: 5 })
   await must(t, ['import', ...dir, '/large'], file)
-  t.true((await must(t, ['export', ...dir, '/large'])) === HEADER + file)
+  t.true((await must(t, ['export', ...dir, '/large'])) === HEADER + file + END)
 })
 
 test.serial(
@@ -302,7 +306,7 @@ test.serial(
   },
 )
 
-test.serial('what cannot be kept is said, and with --exact nothing is written', async (t) => {
+test.serial('what cannot be kept is said, and without --plain nothing is written', async (t) => {
   const { zk, dir, connect } = await start(t)
   await zk.create('/app')
   await zk.setData('/app', '')
@@ -316,11 +320,11 @@ test.serial('what cannot be kept is said, and with --exact nothing is written', 
     { path: '/named/0012345678' },
     { path: '/read', acl: ['world:anyone:r'], version: 4 },
   )
-  const exact = await vivarium(['import', '--exact', ...dir, '/app'], file)
+  const exact = await vivarium(['import', ...dir, '/app'], file)
   t.deepEqual([exact.code, exact.stdout], [1, ''])
   t.regex(exact.stderr, /input:1: \/app does not keep its kind/)
   const { code, stdout, stderr } = await vivarium(
-    ['import', '--raise-existing', ...connect, '/app'],
+    ['import', '--plain', '--raise-existing', ...connect, '/app'],
     file,
   )
   t.deepEqual(
@@ -358,8 +362,8 @@ test.serial(
     t.regex(stderr, /input:2: create \/app\/read\/a: QUOTA_EXCEEDED.* 255 changes were made/)
     t.regex(stderr, /\/app\/read may still have a temporary ACL/)
     await zk.removeQuota('/app')
-    await must(t, ['import', '--exact', ...connect, '/app'], file)
-    t.is(await must(t, ['export', ...dir, '/app']), `${HEADER}{"path":"/"}\n${file}`)
+    await must(t, ['import', ...connect, '/app'], file)
+    t.is(await must(t, ['export', ...dir, '/app']), `${HEADER}{"path":"/"}\n${file}${END}`)
   },
 )
 
@@ -376,7 +380,7 @@ test.serial(
     t.is((await vivarium(['import', ...connect, '/app'], file)).stdout, 'create /app/read\n')
     await zk.removeQuota('/app')
     await must(t, ['import', ...connect, '/app'], file)
-    t.is(await must(t, ['export', ...dir, '/app']), `${HEADER}{"path":"/"}\n${file}`)
+    t.is(await must(t, ['export', ...dir, '/app']), `${HEADER}{"path":"/"}\n${file}${END}`)
   },
 )
 
@@ -392,7 +396,7 @@ test.serial(
       )
     })
     const file = fileOf({ path: '/', data: 'new', version: 2500, sequence: 700 })
-    const { stdout, stderr } = await vivarium(['import', ...connect, '/app'], file)
+    const { stdout, stderr } = await vivarium(['import', '--plain', ...connect, '/app'], file)
     t.is(stdout, 'set /app\n')
     t.regex(stderr, /its version 2500, because .*--raise-existing.*\n.*its sequence counter 700/)
     await zk.sync()
@@ -417,7 +421,7 @@ test.serial('a temporary ACL does not reveal the data of a secret znode', async 
   t.regex((await vivarium(['get', ...connect, '/app/secret'])).stderr, /NO_AUTH/)
 })
 
-test('a dry run needs only the permission to read, and sends no write unless it is exact', async (t) => {
+test('a dry run needs only the permission to read, and sends no write', async (t) => {
   const { zk, connect } = await start(t)
   await zk.create('/app', 'old', { acl: acl.readOnly })
   const line = { acl: ['world:anyone:r'] }
@@ -427,5 +431,4 @@ test('a dry run needs only the permission to read, and sends no write unless it 
   t.is(await must(t, args, file), 'set /app\ncreate /app/child\n')
   await zk.sync()
   t.true(zk.replica.status().lastZxid <= lastZxid + 3, 'only its session and this sync are txns')
-  t.regex((await vivarium([...args, '--exact'], file)).stderr, /NO_AUTH/)
 })

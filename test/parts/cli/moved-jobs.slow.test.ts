@@ -30,7 +30,7 @@ async function copyOf(t: ExecutionContext, from: string, way: string): Promise<S
   if (way === 'import') {
     // An export from a running server can miss a timer.
     const lines = (await run(['export', '/', '--dir', from])).replace(/.*\/timers\/.*\n/, '')
-    await run(['import', '/', '--exact', '--dir', dir], lines)
+    await run(['import', '/', '--dir', dir], lines)
   }
   return copy
 }

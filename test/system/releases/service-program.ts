@@ -109,8 +109,6 @@ async function vote(): Promise<never> {
 }
 
 async function restoreAndRead(): Promise<unknown> {
-  // Imported delivery records name sessions, whose ids the reading session must not have.
-  if (step === 'import') for (const _ of [1, 2]) await (await start())[0]!.close()
   if (step === 'restore') await (await loadAdmin()).restore(backupFile, dir, { afterToken: 0 })
   const zk = (await start())[0]!
   if (step === 'import') await vivarium('import', '--dir', dir, '/app', exportFile)

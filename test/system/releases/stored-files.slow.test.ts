@@ -152,6 +152,7 @@ for (const version of readdirSync(STORED).filter((each) => isSince(each, '0.5.0'
     const zk = await start(t, { dir })
     const { code, stderr } = await vivarium([
       'import',
+      '--plain',
       '--dir',
       dir,
       '/app',

@@ -139,10 +139,8 @@ for (const version of readdirSync(STORED)) {
 
   testInLane(`${version}: an export is imported whole`, async (t) => {
     const [dir, file] = [temporaryDirectory(t), pathOf(copyOf(t, version, 'files'), 'export.jsonl')]
-    // Imported delivery records name sessions, whose ids the reading session must not have.
-    for (const _ of [1, 2]) await (await main.join({ dir })).close()
     await withService('only-voter', { dir }, async (zk) => {
-      const { code, stderr } = await vivarium(['import', '--dir', dir, '/app', file])
+      const { code, stderr } = await vivarium(['import', '--plain', '--dir', dir, '/app', file])
       t.is(code, 0, stderr)
       await check(t, zk, exported)
     })
