@@ -77,13 +77,13 @@ export function checkSecondPass(validate: Parse, stored: unknown): void {
  * Compares two results of a schema, except for the parts that it takes from the clock.
  *
  * @param repeat Repeats the run that gave `earlier`. If the time has changed a part of `later`, it
- *   has changed that part of this result too.
+ *   has changed that part of this result too, in the same direction.
  */
 export function isSameResult(earlier: unknown, later: unknown, repeat: () => unknown): boolean {
   const agree = (first: unknown, second: unknown, third: unknown): boolean => {
     if (isDeepStrictEqual(first, second)) return true
     if (!hasParts(first) || !hasParts(second) || !hasParts(third))
-      return !isDeepStrictEqual(first, third)
+      return !isDeepStrictEqual(first, third) && isMonotonic([first, second, third])
     return Object.keys({ ...first, ...second }).every((name) =>
       agree(first[name], second[name], third[name]),
     )
@@ -95,16 +95,30 @@ function hasParts(value: unknown): value is Record<string, unknown> {
   return isPlainObject(value) || Array.isArray(value)
 }
 
-/** True if two results differ although the clock has not moved, so never because of the time. */
+/** False if a number, text or date goes both up and down in these results, as no time does. */
+function isMonotonic(results: readonly unknown[]): boolean {
+  if (results.every(hasParts))
+    return Object.keys(results[0]!).every((name) => isMonotonic(results.map((one) => one[name])))
+  const hasOrder = (part: unknown): part is number | string | Date =>
+    typeof part === 'number' || typeof part === 'string' || isDate(part)
+  if (!results.every(hasOrder)) return true
+  const rises = results.slice(1).some((part, at) => part > results[at]!)
+  const falls = results.slice(1).some((part, at) => part < results[at]!)
+  return !rises || !falls
+}
+
+/** True if results differ although the clock has not moved, or in a way that no clock explains. */
 function isRandom(run: () => unknown): boolean {
   // oxlint-disable-next-line no-restricted-globals -- a schema reads this clock, not the session's
   const now = (): number => Date.now()
+  const results: unknown[] = []
   for (let count = 0; count < COMPARISONS_MAX; count++) {
     const [startMs, first, second, endMs] = [now(), run(), run(), now()]
     if (isDeepStrictEqual(first, second)) return false
     if (startMs === endMs) return true
+    results.push(first, second)
   }
-  return false
+  return !isMonotonic(results)
 }
 
 /**

@@ -1,6 +1,7 @@
 // A write stores the defaults of its schema, and not the fields that the schema strips. Readers of
 // settings get missing fields from `initial`.
 import test from 'ava'
+import type { SharedStore } from '../../../lib/index.js'
 import { Config, Store } from '../../../lib/recipes/index.js'
 import { storedForm } from '../../../lib/recipes/state/stored-form.js'
 import { inBoth, schema } from './support.js'
@@ -110,11 +111,34 @@ test('a field that the toJSON of a result omits is stored', (t) => {
   t.regex(JSON.stringify(stored), /^{"name":"ann","hash":"h","id":\d+}$/)
 })
 
+/** Makes each run of a schema end in a later millisecond than the one before. */
+function awaitNextMillisecond(): void {
+  const startMs = Date.now()
+  while (Date.now() === startMs);
+}
+
+inBoth(test, 'a slow schema is refused like a fast one', async (t, { one }) => {
+  const storeWith = (name: string, parse: (value: number) => number): SharedStore<number> => {
+    const validate = schema((value: number): number => {
+      awaitNextMillisecond()
+      return parse(value)
+    })
+    return one.store(name, { validate })
+  }
+  const expiries = storeWith('expiries', (delayMs) => Date.now() + delayMs)
+  await expiries.set('k', 1000)
+  await t.throwsAsync(
+    expiries.update('k', (value) => value!),
+    { message: /leaves its own result unchanged/ },
+  )
+  await t.throwsAsync(storeWith('random', () => Math.random()).set('k', 1), {
+    message: /gives another result each time/,
+  })
+})
+
 inBoth(test, 'a schema that reads the clock is never refused', async (t, { one }) => {
   const validate = schema((value: Fields): Fields => {
-    // Each run ends in a later millisecond than the one before.
-    const startMs = Date.now()
-    while (Date.now() === startMs);
+    awaitNextMillisecond()
     return { n: value['n'], id: value['id'] ?? ++ids, at: Date.now() }
   })
   const store = one.store('s', { validate })
