@@ -44,6 +44,20 @@ test('`join` waits for a name, until an abort or a close, and never for a persis
   await t.throwsAsync(closed, { code: 'SESSION_CLOSED', message: 'the group is closed' })
 })
 
+test('`join` warns when it has waited a minute for a name, and goes on waiting', async (t) => {
+  const { world, zk } = await oneVoter(t)
+  const warnings = warningsLike(t, /waited a minute for the name \/slow\/a/)
+  const group = new GroupMembership(zk, '/slow')
+  const first = await group.join(1, { name: 'a' })
+  const joining = group.join(2, { name: 'a' })
+  await world.advance(59_000)
+  t.deepEqual(await warnings(), [])
+  await world.advance(2000)
+  t.is((await warnings()).length, 1)
+  await first[Symbol.asyncDispose]()
+  await joining
+})
+
 test('a group at the root lists its members by age, and a removed listener hears nothing', async (t) => {
   const { zk } = await oneVoter(t)
   const group = new GroupMembership(zk, '/')
