@@ -361,7 +361,10 @@ export class QueueModel {
   /** `requeue` with `atEnd` or a delay. The item keeps its id, and its place within its key. */
   requeue(now: number, item: Item, delay: number): void {
     if (item.isReplaced) this.unlock(item)
-    else this.#moveToEnd(this.#change(item, NO_ATTEMPTS), now, delay, 'requeue')
+    else {
+      const anew = this.#change(item, { ...NO_ATTEMPTS, isTemporary: true })
+      this.#moveToEnd(anew, now, delay, 'requeue')
+    }
   }
 
   bury(item: Item): void {

@@ -1,10 +1,10 @@
 // `requeue` with a delay, and with options that it cannot use.
 import test from 'ava'
-import { RateLimiter } from '../../../../lib/recipes/index.js'
+import { Queue, RateLimiter } from '../../../../lib/recipes/index.js'
 import type { RequeueOptions } from '../../../../lib/recipes/queue/dequeuing/requeue-options.js'
 import { simulated } from '../../client/simulated.js'
-import { namesIn, scene } from '../support.js'
-import { PersistentQueue, queueOfKind } from './item-kinds.js'
+import { scene } from '../support.js'
+import { PersistentQueue, itemNamesIn, queueOfKind } from './item-kinds.js'
 
 for (const temporary of [false, true]) {
   for (const who of ['client', 'other'] as const) {
@@ -21,7 +21,7 @@ for (const temporary of [false, true]) {
       await item.requeue({ delay: 5000 })
       t.false(item.held)
       await giver.close()
-      const next = new PersistentQueue(consumer, '/jobs')
+      const next = new Queue(consumer, '/jobs')
       t.is(String(await next.take()), 'second')
       const again = await next.takeLocked()
       t.is(String(again.data), 'first')
@@ -33,18 +33,27 @@ for (const temporary of [false, true]) {
 
 test('the process that has deferred an item promotes it, without any consumer', async (t) => {
   const { world, sessions } = await scene(t)
-  const queue = new PersistentQueue(sessions[0], '/jobs')
+  const queue = new Queue(sessions[0], '/jobs')
   await queue.put('job')
   const item = await queue.takeLocked()
   queue.close()
   await item.requeue({ delay: 999.5 })
   await world.advance(2000)
-  t.regex(namesIn(sessions[0], '/jobs/items').join(), /^item-0100-\d{10}$/)
+  t.regex(itemNamesIn(sessions[0], '/jobs').join(), /^item-0100-\d+\.\d+$/)
+})
+
+test('a persistent item of an earlier release goes behind new items', async (t) => {
+  const { sessions } = await scene(t)
+  await new PersistentQueue(sessions[0], '/jobs').put('old')
+  const queue = new Queue(sessions[0], '/jobs')
+  await queue.put('new')
+  await (await queue.takeLocked()).requeue({ atEnd: true })
+  t.deepEqual([String(await queue.take()), String(await queue.take())], ['new', 'old'])
 })
 
 test('a consumer paces each key by a limiter, and delivers each item once', async (t) => {
   const { world, sessions } = await scene(t)
-  const queue = new PersistentQueue(sessions[0], '/jobs')
+  const queue = new Queue(sessions[0], '/jobs')
   const limiter = new RateLimiter(sessions[0], '/limits', { limit: 1, interval: 3000 })
   for (const key of ['a', 'a', 'b', 'a']) await queue.put(key)
   const start = world.now
@@ -60,12 +69,12 @@ test('a consumer paces each key by a limiter, and delivers each item once', asyn
   consuming.catch(() => undefined)
   await world.advance(10_000)
   t.deepEqual(given, ['a 0', 'b 0', 'a 1', 'a 2'])
-  t.deepEqual(namesIn(sessions[0], '/jobs/items'), [])
+  t.deepEqual(itemNamesIn(sessions[0], '/jobs'), [])
 })
 
 test('a wrong option of requeue is refused, and the item stays held', async (t) => {
   const { sessions } = await scene(t)
-  const queue = new PersistentQueue(sessions[0], '/jobs')
+  const queue = new Queue(sessions[0], '/jobs')
   const path = await queue.put('job')
   const item = await queue.takeLocked()
   const rows: [unknown, RegExp][] = [
@@ -88,7 +97,7 @@ test('items with ids can be deferred below a full quota', async (t) => {
   const { world, sessions } = await scene(t)
   await sessions[0].create('/jobs', '')
   await sessions[0].setQuota('/jobs', { hardBytes: 100 })
-  const queue = new PersistentQueue(sessions[0], '/jobs')
+  const queue = new Queue(sessions[0], '/jobs')
   for (let at = 0; at < 10; at++) await queue.put('0123456789', { id: String(at) })
   let runs = 0
   void queue.consume((_, item) => (++runs <= 3 ? item.requeue({ delay: 1000 }) : undefined))
