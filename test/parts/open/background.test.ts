@@ -5,7 +5,6 @@ import { open } from '../../../lib/index.js'
 import { Queue } from '../../../lib/recipes/index.js'
 import { scene } from '../recipes/support.js'
 import { inBoth, services } from './support.js'
-import { PersistentQueue } from '../recipes/queue/item-kinds.js'
 
 const fail = (): never => {
   throw new Error('broken')
@@ -43,8 +42,8 @@ inBoth(
     const started: string[] = []
     for (const coordinateFinalAttempts of [undefined, true]) {
       const queue = one.queue(`overlap-${coordinateFinalAttempts}`)
-      const path = await new PersistentQueue(two.zk, queue.path).put('"suspect"')
-      await two.zk.createPath(`${path!.replace('items', 'begun')}@1`, '')
+      const path = await new Queue(two.zk, queue.path).put('"suspect"')
+      await two.zk.createPath(`${path!.replace('temporary', 'begun')}@1`, '')
       await queue.put('fresh')
       const job = (name: unknown): Promise<void> => (
         started.push(String(name)),

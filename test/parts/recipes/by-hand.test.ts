@@ -1,5 +1,6 @@
 // Znodes of recipes that another client deletes, and recipes that share a path.
 import test from 'ava'
+import { Queue } from '../../../lib/recipes/index.js'
 import {
   Barrier,
   GroupMembership,
@@ -10,7 +11,7 @@ import {
 } from '../../../lib/recipes/index.js'
 import { contendersOf } from '../../../lib/recipes/common/contenders.js'
 import { codeOf, namesIn, scene } from './support.js'
-import { PersistentQueue } from './queue/item-kinds.js'
+import { itemNamesIn } from './queue/item-kinds.js'
 
 test('a holder whose simple lock was deleted by hand never affects the next holder', async (t) => {
   const { world, sessions } = await scene(t)
@@ -32,9 +33,9 @@ test('a holder whose simple lock was deleted by hand never affects the next hold
 test('a consumer whose lock another client has deleted does not affect the next consumer', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two, three] = sessions
-  await new PersistentQueue(three, '/queue').put('work')
-  const robbed = await new PersistentQueue(one, '/queue').takeLocked()
-  const next = new PersistentQueue(two, '/queue').takeLocked()
+  await new Queue(three, '/queue').put('work')
+  const robbed = await new Queue(one, '/queue').takeLocked()
+  const next = new Queue(two, '/queue').takeLocked()
   await world.advance(100)
   const [name] = namesIn(three, '/queue/locks')
   await three.delete(`/queue/locks/${name}`)
@@ -44,7 +45,7 @@ test('a consumer whose lock another client has deleted does not affect the next 
   await world.advance(1000)
   t.true(item.held)
   await item.done()
-  t.deepEqual(namesIn(two, '/queue/items'), [])
+  t.deepEqual(itemNamesIn(two, '/queue'), [])
 })
 
 test('a former member cannot change the metadata of a new member with the same name', async (t) => {
@@ -99,7 +100,7 @@ test('a semaphore stores its number of permits also in an existing znode', async
 test('if another client deletes an item, its consumer continues with the next one', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two] = sessions
-  const queue = new PersistentQueue(one, '/queue')
+  const queue = new Queue(one, '/queue')
   await queue.put('stuck')
   await queue.put('next')
   const done: string[] = []
@@ -111,7 +112,7 @@ test('if another client deletes an item, its consumer continues with the next on
   await world.until(() => done.length === 2)
   await world.advance(100)
   t.deepEqual(done, ['stuck', 'next'])
-  t.deepEqual([namesIn(two, '/queue/items'), namesIn(two, '/queue/locks')], [[], []])
+  t.deepEqual([itemNamesIn(two, '/queue'), namesIn(two, '/queue/locks')], [[], []])
 })
 
 test('a closed barrier stays closed when the session of an earlier `close` ends', async (t) => {

@@ -2,10 +2,10 @@
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import type { Coordinator } from '../../../lib/app/session/coordinator.js'
-import { RateLimiter, Store, Topic } from '../../../lib/recipes/index.js'
+import { Queue, RateLimiter, Store, Topic } from '../../../lib/recipes/index.js'
 import { simulated } from '../client/simulated.js'
-import { codeOf, namesIn, reasonOf } from './support.js'
-import { PersistentQueue } from './queue/item-kinds.js'
+import { codeOf, reasonOf } from './support.js'
+import { itemNamesIn } from './queue/item-kinds.js'
 
 const LONG = { sessionTimeout: 60_000, resume: true }
 const RATE = { limit: 1000, interval: 3_600_000 }
@@ -19,7 +19,7 @@ function callsOf(session: Coordinator, value: string): Promise<unknown>[] {
     store.update(`updated ${value}`, () => 1, { timeout }),
     new RateLimiter(session, '/limits', RATE).consume('key', 1, { timeout }),
     new Topic(session, '/topic').publish(value, { timeout }),
-    new PersistentQueue(session, '/queue').put(value, { timeout }),
+    new Queue(session, '/queue').put(value, { timeout }),
   ]
 }
 
@@ -68,7 +68,7 @@ for (const kind of ['replica', 'client'] as const) {
     ])
     t.is(store.get('sum'), 2)
     t.is(new RateLimiter(other, '/limits', RATE).peek('key').remaining, 998)
-    t.is(namesIn(other, '/queue/items').length, 2)
+    t.is(itemNamesIn(other, '/queue').length, 2)
     t.deepEqual([(await messages.next()).value, (await messages.next()).value], ['before', 'after'])
   })
 
@@ -138,7 +138,7 @@ test('a timeout must be a number of ms', async (t) => {
       new Store(other, '/s').set('k', 1, { timeout: bad }),
       new RateLimiter(other, '/l', RATE).consume('k', 1, { timeout: bad }),
       new Topic(other, '/t').publish(1, { timeout: bad }),
-      new PersistentQueue(other, '/q').put('', { timeout: bad }),
+      new Queue(other, '/q').put('', { timeout: bad }),
     ]
     for (const code of await Promise.all(calls.map(codeOf))) t.is(code, 'BAD_ARGUMENTS')
   }

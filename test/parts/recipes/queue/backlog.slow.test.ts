@@ -7,7 +7,7 @@ import type { ConsumeOptions, Consumer } from '../../../../lib/recipes/index.js'
 import { indexOf } from '../../../../lib/recipes/queue/index/queue-index.js'
 import { simulated } from '../../client/simulated.js'
 import { codeOf, namesIn, scene, stepClock } from '../support.js'
-import { PersistentQueue } from './item-kinds.js'
+import { itemNamesIn } from './item-kinds.js'
 
 const HOUR_MS = 3_600_000
 const NONE = { waiting: 0, running: 0, delayed: 0, dead: 0 }
@@ -20,7 +20,7 @@ const fail = (): never => {
 function consume(session: Coordinator, job: Consumer<Coordinator>, options: ConsumeOptions) {
   const stop = new AbortController()
   const ending = codeOf(
-    new PersistentQueue(session, '/jobs').consume(job, { ...options, signal: stop.signal }),
+    new Queue(session, '/jobs').consume(job, { ...options, signal: stop.signal }),
   )
   return () => (stop.abort('stopped'), ending)
 }
@@ -35,7 +35,7 @@ for (const kind of ['replica', 'client']) {
   test(`failed items cost a ${kind} one ephemeral, keep their errors, and follow the next consumer's delay`, async (t) => {
     const { world, client, other } = await simulated(t, { size: 1 })
     const session: Coordinator = kind === 'client' ? client : other
-    const queue = new PersistentQueue(session, '/jobs')
+    const queue = new Queue(session, '/jobs')
     await putMany(queue, 30, (at) => ({ key: `${at}` }))
     const stop = consume(session, fail, { attempts: 3, retryDelay: HOUR_MS, concurrency: 7 })
     await world.advance(3000)
@@ -58,7 +58,7 @@ for (const kind of ['replica', 'client']) {
 
   test(`each run on a ${kind} has a token of its own, which grows from attempt to attempt`, async (t) => {
     const { world, client, other } = await simulated(t)
-    await putMany(new PersistentQueue(other, '/jobs'), 60)
+    await putMany(new Queue(other, '/jobs'), 60)
     const tokens = Array.from({ length: 60 }, (): number[] => [])
     const job: Consumer<Coordinator> = (data, { token, attempt }) => {
       tokens[Number(data)]!.push(token)
@@ -74,7 +74,7 @@ for (const kind of ['replica', 'client']) {
   test(`cancel on a ${kind} does not wait for an index that is still loading`, async (t) => {
     const { world, client, other } = await simulated(t)
     const session: Coordinator = kind === 'client' ? client : other
-    const queue = new PersistentQueue(session, '/jobs')
+    const queue = new Queue(session, '/jobs')
     await putMany(queue, 3, (at) => ({ id: `${at}` }))
     const index = indexOf(session, '/jobs')
     index.use()
@@ -89,7 +89,7 @@ for (const kind of ['replica', 'client']) {
     await putMany(producer, 600, (at) => ({ key: 'one', priority: 700 - at }))
     await producer.put('urgent', { priority: 0 })
     await client.sync()
-    const queue = new PersistentQueue<Coordinator>(kind === 'client' ? client : other, '/jobs')
+    const queue = new Queue<Coordinator>(kind === 'client' ? client : other, '/jobs')
     const taken = await Promise.all([queue.take(), queue.take(), queue.take()])
     t.deepEqual(taken.map(String), ['urgent', '0', '1'])
   })
@@ -97,7 +97,7 @@ for (const kind of ['replica', 'client']) {
 
 test('a broken consumer does not get all attempts beside healthy ones', async (t) => {
   const { world, sessions } = await scene(t)
-  const queue = new PersistentQueue(sessions[0], '/jobs')
+  const queue = new Queue(sessions[0], '/jobs')
   let failures = 0
   for (const [at, session] of sessions.entries()) {
     const isBroken = at + 1 === world.leader
@@ -111,7 +111,7 @@ test('a broken consumer does not get all attempts beside healthy ones', async (t
 
 test('a broken consumer leaves a long backlog to a slow, healthy one', async (t) => {
   const { world, sessions } = await scene(t)
-  const queue = new PersistentQueue(sessions[0], '/jobs')
+  const queue = new Queue(sessions[0], '/jobs')
   await putMany(queue, 60)
   consume(sessions[0], fail, { attempts: 2 })
   consume(sessions[1], () => world.advance(300), { attempts: 2 })
@@ -122,7 +122,7 @@ test('a broken consumer leaves a long backlog to a slow, healthy one', async (t)
 for (const poisons of [1, 5]) {
   test(`a healthy consumer retries ${poisons} failing items on time beside a busy one`, async (t) => {
     const { world, sessions } = await scene(t)
-    const queue = new PersistentQueue(sessions[0], '/jobs')
+    const queue = new Queue(sessions[0], '/jobs')
     await queue.put('long')
     consume(sessions[1], () => new Promise(() => undefined), { attempts: 4 })
     await world.advance(100)
@@ -143,7 +143,7 @@ for (const [items, seconds] of [
 ] as const) {
   test(`beside a busy consumer, five attempts of ${items} failing items take about ${seconds} s`, async (t) => {
     const { world, sessions } = await scene(t)
-    const queue = new PersistentQueue(sessions[0], '/jobs')
+    const queue = new Queue(sessions[0], '/jobs')
     await queue.put('long')
     consume(sessions[1], () => new Promise(() => undefined), { attempts: 5 })
     await world.advance(100)
@@ -158,7 +158,7 @@ for (const [items, seconds] of [
 
 test('competing consumers all get items, and need about one txn for each', async (t) => {
   const { world, sessions } = await scene(t)
-  await putMany(new PersistentQueue(sessions[0], '/jobs'), 300)
+  await putMany(new Queue(sessions[0], '/jobs'), 300)
   const done = sessions.map((): number[] => [])
   const before = sessions[0].scope.state.lastZxid
   for (const [at, session] of sessions.entries())
@@ -171,7 +171,7 @@ test('competing consumers all get items, and need about one txn for each', async
 
 test('temporary items of one batch can all be deferred', async (t) => {
   const { world, sessions } = await scene(t)
-  const queue = new PersistentQueue(sessions[0], '/jobs')
+  const queue = new Queue(sessions[0], '/jobs')
   await putMany(queue, 5)
   consume(sessions[0], (_, item) => item.requeue({ delay: HOUR_MS }), { concurrency: 5 })
   await world.advance(1000)
@@ -180,15 +180,15 @@ test('temporary items of one batch can all be deferred', async (t) => {
 
 test('a time that has passed means now', async (t) => {
   const { sessions } = await scene(t)
-  const queue = new PersistentQueue(sessions[0], '/jobs')
+  const queue = new Queue(sessions[0], '/jobs')
   await queue.put('late', { delay: -HOUR_MS })
   t.is(String(await queue.take()), 'late')
 })
 
 test('a producer forgets the delayed items that another process has cancelled', async (t) => {
   const { world, machine, client, other } = await simulated(t, { size: 1 })
-  await putMany(new PersistentQueue(client, '/jobs'), 40, (at) => ({ id: `${at}`, delay: 90_000 }))
-  for (let at = 0; at < 40; at++) t.true(await new PersistentQueue(other, '/jobs').cancel(`${at}`))
+  await putMany(new Queue(client, '/jobs'), 40, (at) => ({ id: `${at}`, delay: 90_000 }))
+  for (let at = 0; at < 40; at++) t.true(await new Queue(other, '/jobs').cancel(`${at}`))
   await world.advance(65_000)
   let sent = ''
   machine.beforeWrite = (bytes) => (sent += Buffer.from(bytes).toString('latin1'))
@@ -198,7 +198,7 @@ test('a producer forgets the delayed items that another process has cancelled', 
 
 test('a client refuses puts while the names of its queue fill its heap', async (t) => {
   const { client } = await simulated(t)
-  const queue = new PersistentQueue(client, '/jobs')
+  const queue = new Queue(client, '/jobs')
   await putMany(queue, 20)
   await queue.take()
   Object.assign(client.scope.state, { heapBytes: 6250 })
@@ -209,7 +209,7 @@ test('a client refuses puts while the names of its queue fill its heap', async (
 
 test('delays and retries end soon after the clocks have stepped past their time', async (t) => {
   const { world, sessions } = await scene(t)
-  const queue = new PersistentQueue(sessions[0], '/jobs')
+  const queue = new Queue(sessions[0], '/jobs')
   await Promise.all([queue.put('delayed', { delay: 6 * HOUR_MS }), queue.put('failing')])
   const job = (data: Buffer, { attempt }: { attempt: number }) =>
     void (String(data) === 'failing' && attempt === 1 && fail())
@@ -223,7 +223,7 @@ test('delays and retries end soon after the clocks have stepped past their time'
 
 test('one consumer keeps the order of the puts although the items become dead letters', async (t) => {
   const { world, sessions } = await scene(t)
-  await putMany(new PersistentQueue(sessions[0], '/jobs'), 6, (at) => ({
+  await putMany(new Queue(sessions[0], '/jobs'), 6, (at) => ({
     key: `${Math.floor(at / 3)}`,
   }))
   let order = ''
@@ -234,7 +234,7 @@ test('one consumer keeps the order of the puts although the items become dead le
 
 test('close keeps the results of a batch of which one part fails', async (t) => {
   const { world, client, other } = await simulated(t)
-  const paths = await putMany(new PersistentQueue(other, '/jobs'), 4)
+  const paths = await putMany(new Queue(other, '/jobs'), 4)
   let ended = 0
   const job = async () => {
     await world.until(() => other.existsSync(paths[0]!) === null)
@@ -247,12 +247,12 @@ test('close keeps the results of a batch of which one part fails', async (t) => 
   await world.advance(0.001)
   await client.close()
   await other.sync()
-  t.deepEqual(namesIn(other, '/jobs/items'), [])
+  t.deepEqual(itemNamesIn(other, '/jobs'), [])
 })
 
 test('the errors of failed items take no space below a quota', async (t) => {
   const { world, sessions } = await scene(t)
-  const queue = new PersistentQueue(sessions[0], '/jobs')
+  const queue = new Queue(sessions[0], '/jobs')
   await putMany(queue, 30)
   await sessions[0].setQuota('/jobs', { hardBytes: 5000 })
   consume(sessions[0], fail, { attempts: 2, retryDelay: HOUR_MS, concurrency: 10 })
@@ -262,7 +262,7 @@ test('the errors of failed items take no space below a quota', async (t) => {
 
 test('a consumer ends when a quota leaves no space for any lock', async (t) => {
   const { world, sessions } = await scene(t)
-  const queue = new PersistentQueue(sessions[0], '/jobs')
+  const queue = new Queue(sessions[0], '/jobs')
   await putMany(queue, 30)
   const job = (data: Buffer) => world.advance(1000 + 130 * Number(data))
   let code: unknown
@@ -275,18 +275,18 @@ test('a consumer ends when a quota leaves no space for any lock', async (t) => {
 
 test('a consumer goes on when a quota with a reserve is lowered below the usage', async (t) => {
   const { world, sessions } = await scene(t)
-  await putMany(new PersistentQueue(sessions[0], '/jobs'), 30)
+  await putMany(new Queue(sessions[0], '/jobs'), 30)
   const job = (data: Buffer) => world.advance(1000 + 130 * Number(data))
   consume(sessions[0], job, { concurrency: 4 })
   await world.advance(500)
   await sessions[0].setQuota('/jobs', { hardCount: 5, reserve: true })
   await world.advance(100_000)
-  t.deepEqual(namesIn(sessions[0], '/jobs/items'), [])
+  t.deepEqual(itemNamesIn(sessions[0], '/jobs'), [])
 })
 
 test('failing jobs near a quota do not wait long for the space for their locks', async (t) => {
   const { world, sessions } = await scene(t, { size: 1 })
-  const queue = new PersistentQueue(sessions[0], '/jobs')
+  const queue = new Queue(sessions[0], '/jobs')
   await putMany(queue, 60)
   await sessions[0].setQuota('/jobs', { hardCount: 75 })
   consume(sessions[0], fail, { attempts: 1 })
@@ -297,7 +297,7 @@ test('failing jobs near a quota do not wait long for the space for their locks',
 test('a close right after a burial leaves no delivery record', async (t) => {
   const { world, sessions } = await scene(t)
   const session = await sessions[0].replica.openSession()
-  await putMany(new PersistentQueue(session, '/jobs'), 1)
+  await putMany(new Queue(session, '/jobs'), 1)
   consume(session, (_, item) => void Promise.allSettled([item.bury('no'), session.close()]), {
     attempts: 2,
   })

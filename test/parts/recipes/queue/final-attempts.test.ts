@@ -1,12 +1,13 @@
 // The final attempts of several queues and processes: whom a crash buries, and who waits for whom.
 // The property `queue-blame` checks the same rules with many seeds.
 import test from 'ava'
+import { Queue } from '../../../../lib/recipes/index.js'
 import type { Session } from '../../../../lib/index.js'
 import type { ConsumeOptions } from '../../../../lib/recipes/index.js'
 import type { Ensemble } from '../../../../lib/testing/index.js'
 import { namesIn, scene } from '../support.js'
 import { clientOf, oneVoter } from './small-state.js'
-import { PersistentQueue } from './item-kinds.js'
+import { itemNamesIn } from './item-kinds.js'
 
 const TURNS = '/zookeeper/final-attempts'
 const COORDINATED = { deaths: 2, coordinateFinalAttempts: true }
@@ -14,9 +15,9 @@ const never = (): Promise<void> => new Promise(() => undefined)
 
 /** Puts a job, with the delivery records of earlier crashes. */
 async function put(zk: Session, queue: string, job: string, ...records: string[]): Promise<void> {
-  const path = await new PersistentQueue(zk, queue).put(job)
+  const path = await new Queue(zk, queue).put(job)
   for (const [id, data] of records.entries())
-    await zk.createPath(`${path!.replace('items', 'begun')}@${id}`, data)
+    await zk.createPath(`${path!.replace('temporary', 'begun')}@${id}`, data)
 }
 
 function work(
@@ -25,7 +26,7 @@ function work(
   job: (name: string) => unknown,
   options: ConsumeOptions,
 ): void {
-  new PersistentQueue(zk, queue)
+  new Queue(zk, queue)
     .consume(async (data) => void (await job(String(data))), {
       attempts: 1,
       onError: () => undefined,
@@ -42,9 +43,7 @@ async function startEndless(world: Ensemble, zk: Session): Promise<void> {
 }
 
 async function deadIn(zk: Session, ...queues: string[]): Promise<string[]> {
-  const letters = await Promise.all(
-    queues.map((queue) => new PersistentQueue(zk, queue).deadLetters()),
-  )
+  const letters = await Promise.all(queues.map((queue) => new Queue(zk, queue).deadLetters()))
   return letters.flat().map(({ data }) => String(data))
 }
 
@@ -57,7 +56,7 @@ async function crashesOf(
   [first, other]: readonly [Session, Session, Session],
   options: ConsumeOptions,
 ): Promise<number> {
-  const isOver = (): boolean => namesIn(other, '/b/items').length === 0
+  const isOver = (): boolean => itemNamesIn(other, '/b').length === 0
   for (let [session, crashes] = [first, 0]; ; session = await world.join(1), crashes += 1) {
     let isDoomed = false
     const job = async (name: string): Promise<void> => {
@@ -240,7 +239,7 @@ test('a worker that stops gives up its place in the wait for the turn', async (t
   work(one, '/a', never, COORDINATED)
   await put(two, '/b', 'suspect', '')
   const options = { attempts: 1, ...COORDINATED, signal: stopping.signal }
-  const working = new PersistentQueue(two, '/b').consume(() => t.fail(), options)
+  const working = new Queue(two, '/b').consume(() => t.fail(), options)
   await world.advance(1000)
   stopping.abort(new Error('enough'))
   await t.throwsAsync(working, { message: 'enough' })
@@ -386,7 +385,7 @@ test('a job that overtakes a coordinated final attempt can wait for that attempt
   }
   work(two, '/b', job, { ...COORDINATED, concurrency: 2 })
   await world.advance(60_000)
-  t.deepEqual([runs, namesIn(two, '/b/items')], [['later', 'suspect'], []])
+  t.deepEqual([runs, itemNamesIn(two, '/b')], [['later', 'suspect'], []])
 })
 
 for (const [name, earlier, later, runningMs] of [
@@ -418,7 +417,7 @@ test('a coordinated final attempt whose worker stays full does not take the turn
   for (let count = 0; count < 8; count += 1) await put(two, '/b', 'quick', '')
   work(two, '/b', () => undefined, COORDINATED)
   await world.advance(15_000)
-  t.deepEqual(namesIn(two, '/b/items'), [])
+  t.deepEqual(itemNamesIn(two, '/b'), [])
 })
 
 test('the option of the worker that makes a final attempt applies to all workers of its session', async (t) => {
@@ -473,7 +472,7 @@ test('a queue goes on when its waiting final attempt is removed, although the tu
   await put(one, '/b', 'suspect', '')
   work(one, '/b', job, { deaths: 2 })
   await world.advance(1000)
-  await new PersistentQueue(one, '/b').clear('waiting')
+  await new Queue(one, '/b').clear('waiting')
   await put(one, '/b', 'fresh')
   await world.advance(1000)
   t.deepEqual(log, ['+fresh', '-fresh'])
@@ -491,7 +490,7 @@ for (const pauseMs of [0, 50, 3000])
     await put(one, '/b', 'later')
     work(one, '/b', job, { deaths: 2, concurrency: 4 })
     await world.advance(1500)
-    const queue = new PersistentQueue(one, '/b')
+    const queue = new Queue(one, '/b')
     await queue.pause()
     await world.advance(pauseMs)
     await queue.resume()
@@ -503,7 +502,7 @@ test('final attempts keep their order when the rate is used up', async (t) => {
   const { world, sessions } = await scene(t)
   const [one] = sessions
   const { log, job } = timedJob(world)
-  const queue = new PersistentQueue(one, '/a')
+  const queue = new Queue(one, '/a')
   for (let count = 0; count < 60; count += 1) await queue.put('early')
   work(one, '/a', job, { deaths: 2, concurrency: 4, rate: { limit: 60, interval: 10_000 } })
   await world.advance(2000)
@@ -522,7 +521,7 @@ test('the final attempts of a queue wait only once for the same long one of anot
   for (let count = 0; count < 10; count += 1) await put(one, '/b', 'suspect', '')
   work(one, '/b', () => undefined, { deaths: 2, concurrency: 10 })
   await world.advance(15_000)
-  t.deepEqual(namesIn(one, '/b/items'), [])
+  t.deepEqual(itemNamesIn(one, '/b'), [])
 })
 
 for (const kind of ['replica', 'client'])
@@ -532,7 +531,7 @@ for (const kind of ['replica', 'client'])
     await put(zk, '/a', 'running')
     await put(zk, '/a', 'suspect', '')
     const options = { attempts: 1, deaths: 2, concurrency: 2, onError: () => undefined }
-    const working = new PersistentQueue(session, '/a').consume(() => world.advance(5000), options)
+    const working = new Queue(session, '/a').consume(() => world.advance(5000), options)
     const ended = t.throwsAsync(working, { code: 'SESSION_CLOSED' })
     await world.advance(1000)
     await session.close()

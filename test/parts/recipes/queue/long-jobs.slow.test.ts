@@ -1,12 +1,13 @@
 // A consumer that computes for longer than its session's timeout.
 import test from 'ava'
+import { Queue } from '../../../../lib/recipes/index.js'
 import type { ExecutionContext } from 'ava'
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
 import type { ConsumeOptions, QueueItem } from '../../../../lib/recipes/index.js'
 import { warningsLike } from '../../../support.js'
 import { simulated, TIMEOUT_MS } from '../../client/simulated.js'
 import { namesIn } from '../support.js'
-import { PersistentQueue } from './item-kinds.js'
+import { itemNamesIn } from './item-kinds.js'
 
 const JOB_MS = 4 * TIMEOUT_MS
 
@@ -23,20 +24,22 @@ async function start(t: ExecutionContext, kind: 'replica' | 'client', resume = t
     if (kind === 'client') machine.resume()
     else await world.resume(3)
   }
-  await new PersistentQueue(other, '/jobs').put('report')
+  await new Queue(other, '/jobs').put('report')
   let runs = 0
   const consume = (
     job: (item: QueueItem<Coordinator>) => Promise<unknown>,
     options: ConsumeOptions = { attempts: 3 },
   ): Promise<unknown> =>
-    new PersistentQueue(session, '/jobs')
+    new Queue(session, '/jobs')
       .consume(async (_, item) => {
         runs += 1
         await job(item)
       }, options)
       .catch((error: unknown) => error)
-  const left = (): string[] =>
-    ['items', 'locks', 'begun'].flatMap((name) => namesIn(other, `/jobs/${name}`))
+  const left = (): string[] => [
+    ...itemNamesIn(other, '/jobs'),
+    ...['locks', 'begun'].flatMap((name) => namesIn(other, `/jobs/${name}`)),
+  ]
   return { world, other, session, compute, consume, left, runs: () => runs }
 }
 
@@ -66,10 +69,10 @@ for (const kind of ['replica', 'client'] as const) {
       async (t) => {
         const { world, other, compute, consume } = await start(t, kind, false)
         const ending = consume(compute, { concurrency })
-        const left = ending.then(() => other.getChildren('/jobs/items'))
+        const left = ending.then(() => other.sync()).then(() => itemNamesIn(other, '/jobs'))
         await world.advance(3 * JOB_MS)
         t.like(await ending, { code: 'SESSION_EXPIRED' })
-        t.deepEqual((await left).children, [])
+        t.deepEqual(await left, [])
       },
     )
 
@@ -85,11 +88,9 @@ for (const kind of ['replica', 'client'] as const) {
     const { other, session, compute } = await start(t, kind)
     let runs = 0
     const job = () => ((runs += 1), compute().then(() => runs))
-    const queue = new PersistentQueue(other, '/reports')
+    const queue = new Queue(other, '/reports')
     await queue.put('', { id: 'a' })
-    void new PersistentQueue(session, '/reports')
-      .withResults()
-      .consume(job, { keepCompleted: { count: 1 } })
+    void new Queue(session, '/reports').withResults().consume(job, { keepCompleted: { count: 1 } })
     t.deepEqual([await queue.result('a'), runs], [1, 1])
   })
 
@@ -100,7 +101,7 @@ for (const kind of ['replica', 'client'] as const) {
       void consume((item) => compute().then(() => item.held), { attempts: 3, deaths: 2 })
       await world.advance(4 * JOB_MS)
       t.is(runs(), 2)
-      const [letter] = await new PersistentQueue(other, '/jobs').deadLetters()
+      const [letter] = await new Queue(other, '/jobs').deadLetters()
       t.regex(letter!.error, /^2 sessions have expired while processing this item. In 2 of these/)
     },
   )
@@ -109,8 +110,8 @@ for (const kind of ['replica', 'client'] as const) {
     `a final attempt on a ${kind} waits for a job that outlives its session`,
     async (t) => {
       const { world, other, compute, consume, left, runs } = await start(t, kind)
-      const suspect = await new PersistentQueue(other, '/jobs').put('suspect')
-      await other.createPath(`${suspect!.replace('items', 'begun')}@1`, '')
+      const suspect = await new Queue(other, '/jobs').put('suspect')
+      await other.createPath(`${suspect!.replace('temporary', 'begun')}@1`, '')
       const job = async (): Promise<void> => {
         if (runs() > 1) return
         await world.advance(500)
@@ -128,7 +129,7 @@ for (const kind of ['replica', 'client'] as const) {
     `a new worker on a ${kind} goes on beside a final attempt that has blocked`,
     async (t) => {
       const { world, other, compute, consume, left, runs } = await start(t, kind)
-      const queue = new PersistentQueue(other, '/jobs')
+      const queue = new Queue(other, '/jobs')
       await other.createPath(`/jobs/begun/${left()[0]}@1`, '')
       const options = { attempts: 3, deaths: 2 }
       void consume(() => compute().then(() => world.advance(3 * JOB_MS)), options)
@@ -138,7 +139,7 @@ for (const kind of ['replica', 'client'] as const) {
       await world.advance(JOB_MS)
       t.is(runs(), 2)
       await world.advance(2 * JOB_MS)
-      t.deepEqual([runs(), await queue.deadLetters(), namesIn(other, '/jobs/items')], [2, [], []])
+      t.deepEqual([runs(), await queue.deadLetters(), itemNamesIn(other, '/jobs')], [2, [], []])
     },
   )
 
@@ -148,7 +149,7 @@ for (const kind of ['replica', 'client'] as const) {
         `a ${kind} awaits its final attempt that ${hasSeenLoss ? 'gives up' : 'succeeds'} in the next session${coordinateFinalAttempts ? ', if coordinated' : ''}`,
         async (t) => {
           const { world, other, compute, consume, left, runs } = await start(t, kind)
-          const queue = new PersistentQueue(other, '/jobs')
+          const queue = new Queue(other, '/jobs')
           await other.createPath(`/jobs/begun/${left()[0]}@1`, '')
           const job = async (item: QueueItem<Coordinator>): Promise<unknown> => {
             if (runs() > 1) return undefined
@@ -162,7 +163,7 @@ for (const kind of ['replica', 'client'] as const) {
           await world.advance(4 * JOB_MS)
           const reasons = (await queue.deadLetters()).map(({ error }) => error.slice(0, 23))
           t.deepEqual(reasons, hasSeenLoss ? ['2 sessions have expired'] : [])
-          t.deepEqual([runs(), namesIn(other, '/jobs/items')], [2, []])
+          t.deepEqual([runs(), itemNamesIn(other, '/jobs')], [2, []])
         },
       )
 }
@@ -171,9 +172,9 @@ test.serial(
   'a new worker does not wait for a final attempt that was lost in an outage',
   async (t) => {
     const { world, machine, client, other } = await simulated(t, { resume: true })
-    const queue = new PersistentQueue(other, '/jobs')
+    const queue = new Queue(other, '/jobs')
     const suspect = await queue.put('suspect')
-    await other.createPath(`${suspect!.replace('items', 'begun')}@1`, '')
+    await other.createPath(`${suspect!.replace('temporary', 'begun')}@1`, '')
     const runs: string[] = []
     const job = (data: Buffer): Promise<void> => (
       runs.push(String(data)),
@@ -181,7 +182,7 @@ test.serial(
     )
     const options = { attempts: 3, deaths: 2, onError: () => undefined }
     const work = (): unknown =>
-      new PersistentQueue(client, '/jobs').consume(job, options).catch(() => undefined)
+      new Queue(client, '/jobs').consume(job, options).catch(() => undefined)
     work()
     await world.advance(500)
     machine.isolate()
@@ -249,7 +250,7 @@ for (const isFenced of [false, true]) {
       if (runs() === 1) await compute()
     })
     await world.until(() => runs() === 1)
-    const taken = await new PersistentQueue(other, '/jobs').takeLocked()
+    const taken = await new Queue(other, '/jobs').takeLocked()
     await world.advance(2 * JOB_MS)
     t.true(taken.held && other.existsSync(taken.path) !== null)
     await taken.requeue()

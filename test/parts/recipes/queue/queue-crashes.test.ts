@@ -1,11 +1,12 @@
 // `Queue.consume` with `attempts`: an item on which processes die becomes a dead letter, and no
 // other item does.
 import test from 'ava'
+import { Queue } from '../../../../lib/recipes/index.js'
 import type { Session } from '../../../../lib/index.js'
 import type { ConsumeOptions } from '../../../../lib/recipes/index.js'
 import type { Ensemble } from '../../../../lib/testing/index.js'
 import { namesIn, scene, stepClock } from '../support.js'
-import { PersistentQueue } from './item-kinds.js'
+import { itemNamesIn } from './item-kinds.js'
 
 const never = (): Promise<void> => new Promise(() => undefined)
 
@@ -20,7 +21,7 @@ async function work(
   calls = 1,
 ): Promise<string[]> {
   const begun: string[] = []
-  const isEmpty = (): boolean => namesIn(other, '/jobs/items').length === 0
+  const isEmpty = (): boolean => itemNamesIn(other, '/jobs').length === 0
   for (let session = first; begun.length < 100; session = await world.join(1)) {
     let isDoomed = false
     const consumer = async (data: Buffer, { attempt }: { attempt: number }): Promise<void> => {
@@ -32,7 +33,7 @@ async function work(
       await never()
     }
     for (let call = 0; call < calls; call += 1) {
-      new PersistentQueue(session, '/jobs').consume(consumer, options).catch(() => undefined)
+      new Queue(session, '/jobs').consume(consumer, options).catch(() => undefined)
     }
     await world.until(() => isDoomed || isEmpty())
     if (isEmpty()) break
@@ -43,14 +44,14 @@ async function work(
 }
 
 async function lettersOf(session: Session): Promise<string[]> {
-  const letters = await new PersistentQueue(session, '/jobs').deadLetters()
+  const letters = await new Queue(session, '/jobs').deadLetters()
   return letters.map(({ data, error }) => `${String(data)}: ${error}`)
 }
 
 test('an item on which five processes have died is a dead letter, and a crash uses up no attempt', async (t) => {
   const { world, sessions } = await scene(t)
   const [, two] = sessions
-  for (const item of ['killer', 'next']) await new PersistentQueue(two, '/jobs').put(item)
+  for (const item of ['killer', 'next']) await new Queue(two, '/jobs').put(item)
   const begun = await work(world, sessions, { attempts: 2 })
   t.deepEqual(begun, [...Array.from({ length: 5 }, () => 'killer 1'), 'next 1'])
   t.deepEqual(await lettersOf(two), ['killer: 5 processes have died while processing this item'])
@@ -65,8 +66,7 @@ for (const [title, options, calls] of [
   test(`items that ran beside the killer are not buried ${title}`, async (t) => {
     const { world, sessions } = await scene(t)
     const [, two] = sessions
-    for (const item of ['before', 'killer', 'after'])
-      await new PersistentQueue(two, '/jobs').put(item)
+    for (const item of ['before', 'killer', 'after']) await new Queue(two, '/jobs').put(item)
     await work(world, sessions, { attempts: 2, ...options }, calls)
     t.deepEqual(await lettersOf(two), ['killer: 2 processes have died while processing this item'])
   })
@@ -75,7 +75,7 @@ for (const [title, options, calls] of [
 test('an item that only waits for its retry or its delay is not charged with a crash', async (t) => {
   const { world, sessions } = await scene(t)
   const [, two] = sessions
-  const queue = new PersistentQueue(two, '/jobs')
+  const queue = new Queue(two, '/jobs')
   await queue.put('late', { delay: 20_000 })
   for (const item of ['bad', 'killer']) await queue.put(item)
   const begun = await work(world, sessions, { attempts: 2, retryDelay: 20_000, deaths: 1 })
@@ -86,7 +86,7 @@ test('an item that only waits for its retry or its delay is not charged with a c
 test('`close` does not count as a crash while the lock request is in flight', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two] = sessions
-  const queue = new PersistentQueue(one, '/jobs')
+  const queue = new Queue(one, '/jobs')
   await queue.put('a')
   void queue.consume(never, { attempts: 1, deaths: 1 })
   await world.advance(0.01)
@@ -99,7 +99,7 @@ test('`close` does not count as a crash while the lock request is in flight', as
 test('no orderly end counts as a crash', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two] = sessions
-  await new PersistentQueue(two, '/jobs').put('slow')
+  await new Queue(two, '/jobs').put('slow')
   await one.sync()
   const options = { attempts: 1, deaths: 1 }
   const ends: ((session: Session, abort: AbortController) => Promise<unknown>)[] = [
@@ -112,7 +112,7 @@ test('no orderly end counts as a crash', async (t) => {
     const abort = new AbortController()
     const { signal } = abort
     let hasBegun = false
-    void new PersistentQueue(session, '/jobs').consume(
+    void new Queue(session, '/jobs').consume(
       async (_, item) => {
         hasBegun = true
         await world.until(() => signal.aborted)
@@ -132,7 +132,7 @@ test('no orderly end counts as a crash', async (t) => {
 test('counting crashes costs no transaction, and the delivery records go with their item', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two] = sessions
-  const queue = new PersistentQueue(one, '/jobs')
+  const queue = new Queue(one, '/jobs')
   for (const item of ['a', 'b', 'c', 'stuck']) await queue.put(item)
   const tokens: number[] = []
   const consuming = queue.consume(
@@ -146,7 +146,7 @@ test('counting crashes costs no transaction, and the delivery records go with th
   await world.until(() => tokens.length === 4)
   t.is(tokens[3]! - tokens[1]!, 2)
   await world.kill(1)
-  t.is(String(await new PersistentQueue(two, '/jobs').take()), 'stuck')
+  t.is(String(await new Queue(two, '/jobs').take()), 'stuck')
   await two.sync()
   t.deepEqual(namesIn(two, '/jobs/begun'), [])
 })
@@ -156,15 +156,15 @@ test('a process whose clock is behind gives a failed item its final attempt', as
   const [dying = sessions[0], behind = sessions[0]] = sessions.filter(
     ({ replica }) => replica.status().role !== 'leading',
   )
-  await new PersistentQueue(dying, '/jobs').put('a')
+  await new Queue(dying, '/jobs').put('a')
   const options = { attempts: 3, deaths: 2, concurrency: 2 }
   let runs = 0
   const consumer = (): Promise<void> => (++runs === 1 ? Promise.reject(new Error('no')) : never())
-  new PersistentQueue(dying, '/jobs').consume(consumer, options).catch(() => undefined)
+  new Queue(dying, '/jobs').consume(consumer, options).catch(() => undefined)
   await world.until(() => runs === 2)
   await world.kill(sessions.indexOf(dying) + 1)
   stepClock(behind, -3_600_000)
-  new PersistentQueue(behind, '/jobs').consume(consumer, options).catch(() => undefined)
+  new Queue(behind, '/jobs').consume(consumer, options).catch(() => undefined)
   await world.advance(6000)
   t.is(runs, 3)
 })

@@ -3,18 +3,18 @@ import test from 'ava'
 import { Queue } from '../../../../lib/recipes/index.js'
 import type { QueueItem } from '../../../../lib/recipes/index.js'
 import { codeOf, namesIn, reasonOf, scene, stepClock } from '../support.js'
-import { PersistentQueue, queueOfKind } from './item-kinds.js'
+import { PersistentQueue, itemNamesIn, queueOfKind } from './item-kinds.js'
 
 test('no way of taking gets a delayed item early, even if its clock is ahead', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two] = sessions.filter(({ replica }) => replica.status().role !== 'leading')
-  const queue = new PersistentQueue(one!, '/jobs')
+  const queue = new Queue(one!, '/jobs')
   const start = world.now
   for (const delay of [9000, 3000, 6000]) await queue.put(String(delay), { delay })
   stepClock(two!, 3_600_000)
   await one!.close()
   await world.until(() => two!.alive)
-  const worker = new PersistentQueue(two!, '/jobs')
+  const worker = new Queue(two!, '/jobs')
   const given: string[] = []
   const record = (data: Buffer): void => {
     given.push(`${String(data)} after ${Math.floor((world.now - start) / 1000)} s`)
@@ -56,7 +56,7 @@ test('delayed items share one timer, and their producer makes them ordinary item
 
 test('`concurrency` items run at a time, and an abort waits for all of them', async (t) => {
   const { world, sessions } = await scene(t)
-  const queue = new PersistentQueue(sessions[0], '/jobs')
+  const queue = new Queue(sessions[0], '/jobs')
   await Promise.all(Array.from({ length: 10 }, (_, index) => queue.put(String(index))))
   const abort = new AbortController()
   let [running, most, begun] = [0, 0, 0]
@@ -72,13 +72,13 @@ test('`concurrency` items run at a time, and an abort waits for all of them', as
   abort.abort('enough')
   t.is(await reasonOf(consuming), 'enough')
   t.deepEqual([most, running, begun], [3, 0, 6])
-  t.is(namesIn(sessions[0], '/jobs/items').length, 4)
+  t.is(itemNamesIn(sessions[0], '/jobs').length, 4)
 })
 
 test('after its timeout a consumer is told to stop, and the attempt fails even if it hangs', async (t) => {
   const { world, sessions } = await scene(t)
   const [one] = sessions
-  const queue = new PersistentQueue(one, '/jobs')
+  const queue = new Queue(one, '/jobs')
   for (const item of ['hangs', 'quick']) await queue.put(item)
   const items: QueueItem[] = []
   const consumer = async (data: Buffer, item: QueueItem): Promise<void> => {
@@ -100,7 +100,7 @@ test('temporary items leave no znode behind, however they end', async (t) => {
   const [one, two] = sessions
   const queue = new Queue(one, '/users/ann/mails')
   await Promise.all([queue.put('late', { delay: 3000 }), queue.put('a'), queue.put('b')])
-  const worker = new PersistentQueue(two, queue.path)
+  const worker = new Queue(two, queue.path)
   await (await worker.takeLocked()).requeue({ atEnd: true })
   t.is(String(await worker.take()), 'b')
   await (await worker.takeLocked()).bury('no')
@@ -127,7 +127,7 @@ test('no two items have the same name, even if the queue was empty in between', 
 
 test('wrong options of a queue are refused with their names', async (t) => {
   const { sessions } = await scene(t)
-  const queue = new PersistentQueue(sessions[0], '/jobs')
+  const queue = new Queue(sessions[0], '/jobs')
   const consumer = (): void => undefined
   for (const [pattern, call] of [
     [/'delay'.*NaN/, () => queue.put('a', { delay: NaN })],
@@ -162,7 +162,7 @@ test('a queue with a path near the limit gives its item or a coded error', async
 
 test('a waiting consumer keeps its place before a later call when one of its jobs ends', async (t) => {
   const { world, sessions } = await scene(t)
-  const queue = new PersistentQueue(sessions[0], '/jobs')
+  const queue = new Queue(sessions[0], '/jobs')
   const ends: (() => void)[] = []
   const run = (): Promise<void> => new Promise((resolve) => void ends.push(resolve))
   queue.consume(run, { concurrency: 2 }).catch(() => undefined)

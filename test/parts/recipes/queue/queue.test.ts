@@ -1,11 +1,12 @@
 // `Queue`: both ways to take an item, at most once and at least once.
 import test from 'ava'
+import { Queue } from '../../../../lib/recipes/index.js'
 import { codeOf, namesIn, reasonOf, scene, watchesOf } from '../support.js'
-import { PersistentQueue } from './item-kinds.js'
+import { itemNamesIn } from './item-kinds.js'
 
 test('items come by priority, then in the order in which they were put', async (t) => {
   const { sessions } = await scene(t)
-  const queue = new PersistentQueue(sessions[0], '/a/queue')
+  const queue = new Queue(sessions[0], '/a/queue')
   await queue.put('c')
   await queue.put('d')
   await queue.put('a', { priority: 1 })
@@ -17,13 +18,13 @@ test('items come by priority, then in the order in which they were put', async (
     if (taken.length === 5) break
   }
   t.is(taken.join(''), 'abcde')
-  t.deepEqual(namesIn(sessions[0], '/a/queue/items'), [])
+  t.deepEqual(itemNamesIn(sessions[0], '/a/queue'), [])
   t.is(await codeOf(queue.put('x', { priority: 10_000 })), 'BAD_ARGUMENTS')
 })
 
 test('waiting consumers get new items, each item once', async (t) => {
   const { world, sessions } = await scene(t)
-  const queues = sessions.map((session) => new PersistentQueue(session, '/queue'))
+  const queues = sessions.map((session) => new Queue(session, '/queue'))
   const taken: string[] = []
   for (const queue of queues) {
     for (let n = 0; n < 10; n += 1) void queue.take().then((data) => taken.push(String(data)))
@@ -38,26 +39,26 @@ test('waiting consumers get new items, each item once', async (t) => {
 test('a locked item stays until it is done, and goes to the next consumer when its holder dies', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two, three] = sessions
-  await new PersistentQueue(three, '/queue').put('work')
-  const first = await new PersistentQueue(one, '/queue').takeLocked()
+  await new Queue(three, '/queue').put('work')
+  const first = await new Queue(one, '/queue').takeLocked()
   t.true(first.held)
   t.is(String(first.data), 'work')
-  const waiting = new PersistentQueue(two, '/queue').takeLocked()
+  const waiting = new Queue(two, '/queue').takeLocked()
   await world.advance(2000)
-  t.is(namesIn(two, '/queue/items').length, 1)
+  t.is(itemNamesIn(two, '/queue').length, 1)
   await world.kill(1)
   const second = await waiting
   t.false(first.held)
   t.true(second.token > first.token)
   await second.done()
-  t.deepEqual([namesIn(two, '/queue/items'), namesIn(two, '/queue/locks')], [[], []])
+  t.deepEqual([itemNamesIn(two, '/queue'), namesIn(two, '/queue/locks')], [[], []])
   t.false(second.held)
   t.like(await reasonOf(second.done()), { code: 'NO_NODE' })
 })
 
 test('an item that is requeued keeps its position, or goes to the end', async (t) => {
   const { sessions } = await scene(t)
-  const queue = new PersistentQueue(sessions[0], '/queue')
+  const queue = new Queue(sessions[0], '/queue')
   for (const item of ['a', 'b', 'c']) await queue.put(item)
   const a = await queue.takeLocked()
   await a.requeue()
@@ -74,7 +75,7 @@ test('an item that is requeued keeps its position, or goes to the end', async (t
 
 test('if a consumer throws, the item is unlocked and `consume` rejects with that error', async (t) => {
   const { world, sessions } = await scene(t)
-  const queue = new PersistentQueue(sessions[0], '/queue')
+  const queue = new Queue(sessions[0], '/queue')
   const done: string[] = []
   for (const item of ['a', 'b', 'bad', 'c']) await queue.put(item)
   const consumer = (data: Buffer): void => {
@@ -84,7 +85,7 @@ test('if a consumer throws, the item is unlocked and `consume` rejects with that
   t.like(await reasonOf(queue.consume(consumer)), { message: 'indigestible' })
   t.deepEqual(done, ['a', 'b'])
   await world.advance(100)
-  t.is(namesIn(sessions[0], '/queue/items').length, 2)
+  t.is(itemNamesIn(sessions[0], '/queue').length, 2)
   t.deepEqual(namesIn(sessions[0], '/queue/locks'), [])
   const abort = new AbortController()
   const bad = await queue.takeLocked()
@@ -98,11 +99,11 @@ test('if a consumer throws, the item is unlocked and `consume` rejects with that
 test('a consumer whose lease lapses loses the item before the next one has it', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two] = sessions
-  const queue = new PersistentQueue(one, '/queue')
+  const queue = new Queue(one, '/queue')
   await queue.put('work')
   const first = await queue.takeLocked()
   let isNext = false
-  void new PersistentQueue(two, '/queue').takeLocked().then(() => (isNext = true))
+  void new Queue(two, '/queue').takeLocked().then(() => (isNext = true))
   await world.partition([1])
   await world.until(() => {
     t.false(first.held && isNext)
@@ -114,7 +115,7 @@ test('a consumer whose lease lapses loses the item before the next one has it', 
 test('aborted calls lose and lock no item, and a closed queue leaves no watch behind', async (t) => {
   const { world, sessions } = await scene(t)
   const [one] = sessions
-  const queue = new PersistentQueue(one, '/queue')
+  const queue = new Queue(one, '/queue')
   await queue.put('a')
   const abort = new AbortController()
   const locking = queue.takeLocked({ signal: abort.signal })
@@ -136,7 +137,7 @@ test('aborted calls lose and lock no item, and a closed queue leaves no watch be
 test('the list of items is read once and not for each item', async (t) => {
   const { sessions } = await scene(t)
   const [one] = sessions
-  const queue = new PersistentQueue(one, '/queue')
+  const queue = new Queue(one, '/queue')
   await Promise.all(Array.from({ length: 200 }, (_, index) => queue.put(String(index))))
   let readings = 0
   const read = one.getChildrenSync.bind(one)
@@ -150,9 +151,9 @@ test('the list of items is read once and not for each item', async (t) => {
 
 test('`take` ends with its session', async (t) => {
   const { world, sessions } = await scene(t)
-  const taking = new PersistentQueue(sessions[0], '/queue').take()
+  const taking = new Queue(sessions[0], '/queue').take()
   await world.advance(10)
   await world.expire(sessions[0])
   t.is(await codeOf(taking), 'SESSION_EXPIRED')
-  t.is(await codeOf(new PersistentQueue(sessions[0], '/queue').take()), 'SESSION_EXPIRED')
+  t.is(await codeOf(new Queue(sessions[0], '/queue').take()), 'SESSION_EXPIRED')
 })

@@ -1,10 +1,11 @@
 // `Queue.consume` with `attempts`: delays that grow, dead letters, and members of an earlier
 // release.
 import test from 'ava'
+import { Queue } from '../../../../lib/recipes/index.js'
 import type { ConsumeOptions, QueueItem } from '../../../../lib/recipes/index.js'
 import type { Session } from '../../../../lib/index.js'
 import { codeOf, namesIn, reasonOf, scene } from '../support.js'
-import { PersistentQueue } from './item-kinds.js'
+import { itemNamesIn } from './item-kinds.js'
 
 interface Attempt {
   readonly item: string
@@ -15,7 +16,7 @@ interface Attempt {
 /** Consumes until the session or the signal ends; `bad` items always fail. */
 function consume(session: Session, options: ConsumeOptions, now: () => number): Attempt[] {
   const attempts: Attempt[] = []
-  new PersistentQueue(session, '/jobs')
+  new Queue(session, '/jobs')
     .consume((data, { attempt }) => {
       const item = String(data)
       attempts.push({ item, number: attempt, at: now() })
@@ -30,7 +31,7 @@ function consume(session: Session, options: ConsumeOptions, now: () => number): 
 test('a failed item is tried again after a doubling delay, while others are processed', async (t) => {
   const { world, sessions } = await scene(t)
   const [one] = sessions
-  const queue = new PersistentQueue(one, '/jobs')
+  const queue = new Queue(one, '/jobs')
   for (const item of ['bad', 'good']) await queue.put(item)
   const attempts = consume(one, { attempts: 4, retryDelay: 1000 }, () => world.now)
   await world.until(() => attempts.length === 5)
@@ -46,7 +47,7 @@ test('a failed item is tried again after a doubling delay, while others are proc
 test('after the last attempt an item becomes a dead letter, which can be put back or deleted', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two] = sessions
-  const queue = new PersistentQueue(two, '/jobs')
+  const queue = new Queue(two, '/jobs')
   t.deepEqual(await queue.deadLetters(), [])
   for (const item of ['bad 1', 'bad 2']) await queue.put(item, { priority: 7 })
   const attempts = consume(one, { attempts: 2, retryDelay: 100 }, () => world.now)
@@ -61,7 +62,7 @@ test('after the last attempt an item becomes a dead letter, which can be put bac
   )
   t.true(Math.abs((letters[0]?.time.getTime() ?? 0) - two.clock.wall()) < 5000)
   await world.advance(100)
-  t.deepEqual([namesIn(two, '/jobs/items'), namesIn(two, '/jobs/locks')], [[], []])
+  t.deepEqual([itemNamesIn(two, '/jobs'), namesIn(two, '/jobs/locks')], [[], []])
 
   await letters[0]?.delete()
   await letters[1]?.retry()
@@ -75,7 +76,7 @@ test('after the last attempt an item becomes a dead letter, which can be put bac
 test('when the process dies during a delay, the next one waits for the rest of it', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two] = sessions
-  await new PersistentQueue(two, '/jobs').put('bad')
+  await new Queue(two, '/jobs').put('bad')
   const options = { attempts: 3, retryDelay: 20_000 }
   const first = consume(one, options, () => world.now)
   await world.until(() => first.length === 1)
@@ -90,21 +91,21 @@ test('when the process dies during a delay, the next one waits for the rest of i
 test('a failed item keeps its znodes, so other consumers can take it', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two] = sessions
-  await new PersistentQueue(two, '/jobs').put('bad')
-  const before = namesIn(two, '/jobs/items')
+  await new Queue(two, '/jobs').put('bad')
+  const before = itemNamesIn(two, '/jobs')
   const abort = new AbortController()
   const attempts = consume(one, { attempts: 3, signal: abort.signal }, () => world.now)
   await world.until(() => attempts.length === 1)
   await world.advance(100)
-  t.deepEqual(namesIn(two, '/jobs/items'), before)
+  t.deepEqual(itemNamesIn(two, '/jobs'), before)
   t.deepEqual(namesIn(two, '/jobs/locks'), [])
   abort.abort('enough')
-  t.is(String(await new PersistentQueue(two, '/jobs').take()), 'bad')
+  t.is(String(await new Queue(two, '/jobs').take()), 'bad')
 })
 
 test('a consumer can make an item a dead letter at once', async (t) => {
   const { sessions } = await scene(t)
-  const queue = new PersistentQueue(sessions[0], '/jobs')
+  const queue = new Queue(sessions[0], '/jobs')
   await queue.put('nonsense')
   const item: QueueItem = await queue.takeLocked()
   await item.bury(new Error('no such customer', { cause: { status: 404 } }))
@@ -116,7 +117,7 @@ test('a consumer can make an item a dead letter at once', async (t) => {
 
 test('wrong options are refused with their names', async (t) => {
   const { sessions } = await scene(t)
-  const queue = new PersistentQueue(sessions[0], '/jobs')
+  const queue = new Queue(sessions[0], '/jobs')
   for (const [pattern, options] of [
     [/'attempts'.*0/, { attempts: 0 }],
     [/'attempts'.*1.5/, { attempts: 1.5 }],
