@@ -1,9 +1,9 @@
 /**
- * Warns if a new session begins in an older state than the client has seen. Servers refuse to
+ * Detects a new session that begins in an older state than the client has seen. Servers refuse to
  * continue a session in such a state. But a new session has no past, so servers that have lost
  * their data accept it.
  */
-import { warn } from '../../app/api/warning.js'
+import type { Refusal } from '../../app/api/refusal.js'
 import { hexOfLong } from '../../shell/jute/long.js'
 import type { Long } from '../../shell/jute/long.js'
 
@@ -11,40 +11,32 @@ interface ZxidSource {
   readonly lastZxid: Long
 }
 
-/**
- * What the client had seen before it asked for a session. Other sessions may see more while that
- * one opens.
- */
-export interface Baseline {
-  readonly zxid: Long
-  readonly losses: number
-}
-
 /** One object serves a client and all sessions that are opened from it. */
 export class SeenState {
-  /** The links of the open sessions that began after the last loss of data. */
+  /** The links of the open sessions. */
   readonly #links = new Set<ZxidSource>()
   /** The greatest zxid of the sessions that have ended. */
   #endedZxid: Long = 0
-  #losses = 0
 
-  baseline(): Baseline {
-    const zxid = [...this.#links].map((link) => link.lastZxid).reduce(greater, this.#endedZxid)
-    return { zxid, losses: this.#losses }
+  /** The greatest zxid that any session has seen. */
+  get zxid(): Long {
+    return [...this.#links].map((link) => link.lastZxid).reduce(greater, this.#endedZxid)
   }
 
-  /** Warns once for each loss of data, however many sessions notice it. */
-  onOpened(link: ZxidSource, before: Baseline): void {
-    if (before.losses === this.#losses && link.lastZxid < before.zxid) {
-      this.#losses += 1
-      this.#links.clear()
-      this.#endedZxid = 0
-      warn(
-        `this client goes on in an older state: it has seen zxid 0x${hexOfLong(before.zxid)}, and its new session begins at 0x${hexOfLong(link.lastZxid)}. ` +
-          'The servers may have lost their data, or belong to another ensemble. Earlier writes can be missing, and new fencing tokens can be smaller than earlier ones',
-      )
+  /**
+   * Accepts the link of a new session, or returns why that session must fail.
+   *
+   * @param seenZxid  The value of `zxid` when the client asked for the session. Other sessions may
+   *   have seen more since then.
+   */
+  admit(link: ZxidSource, seenZxid: Long): Refusal | undefined {
+    if (link.lastZxid >= seenZxid) return void this.#links.add(link)
+    return {
+      code: 'DAMAGED',
+      message:
+        `the servers have older data than this client has seen (zxid 0x${hexOfLong(link.lastZxid)} after 0x${hexOfLong(seenZxid)}). ` +
+        'They have lost data, or belong to another ensemble. Check their addresses and their data before you restart this process',
     }
-    this.#links.add(link)
   }
 
   onEnded(link: ZxidSource): void {

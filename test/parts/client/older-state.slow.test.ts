@@ -6,11 +6,10 @@ import { Lock } from '../../../lib/recipes/index.js'
 import { Disk } from '../../../lib/testing/disk.js'
 import { insideOf } from '../../../lib/testing/ensemble.js'
 import { backupOf, restore } from '../../simulation/clients/restore.js'
-import { warningsLike } from '../../support.js'
 import { simulated, TIMEOUT_MS } from './simulated.js'
 import type { Scene } from './simulated.js'
 
-const OLDER = /older state/
+const OLDER = { code: 'DAMAGED', message: /servers have older data/ }
 
 function tokenOf(client: Client): Promise<number> {
   return new Lock(client, '/lock').with(({ token }) => token)
@@ -35,37 +34,25 @@ async function empty(scene: Scene): Promise<void> {
   await restart(scene)
 }
 
-test.serial('a client that goes on in an emptied ensemble warns, once for each loss', async (t) => {
-  const warnings = warningsLike(t, OLDER)
+test.serial('all sessions of a client fail in an emptied ensemble', async (t) => {
   const scene = await used(t, true)
-  const { client, machine, world } = scene
+  const { client } = scene
   const second = (await client.origin.openSession({ resume: true })) as Client
-  const before = await tokenOf(second)
   await empty(scene)
-  t.true((await tokenOf(client)) < before)
-  t.true((await tokenOf(second)) < before)
-  t.regex((await warnings()).join(), /fencing tokens/)
-
-  machine.isolate()
-  await world.advance(2 * TIMEOUT_MS)
-  machine.heal()
-  for (let count = 0; count < 30; count += 1) await tokenOf(client)
-  t.is((await warnings()).length, 1)
-  await empty(scene)
-  t.is((await warnings()).length, 2)
+  for (const each of [client, second]) {
+    t.is(each.state, 'failed')
+    await t.throwsAsync(tokenOf(each), OLDER)
+  }
 })
 
-test.serial('`nextSession` warns of an older state too', async (t) => {
-  const warnings = warningsLike(t, OLDER)
+test.serial('`nextSession` rejects in an emptied ensemble', async (t) => {
   const scene = await used(t, false)
   await empty(scene)
   t.is(scene.client.state, 'expired')
-  await scene.client.nextSession()
-  t.is((await warnings()).length, 1)
+  await t.throwsAsync(scene.client.nextSession(), OLDER)
 })
 
-test.serial('an expiry or a restore causes no warning of an older state', async (t) => {
-  const warnings = warningsLike(t, OLDER)
+test.serial('a client continues after an expiry or a restore', async (t) => {
   const scene = await used(t, true)
   const { client, machine, world } = scene
   const backup = backupOf(world)
@@ -80,5 +67,4 @@ test.serial('an expiry or a restore causes no warning of an older state', async 
   await restore(world, backup)
   await restart(scene)
   t.true((await tokenOf(client)) > before)
-  t.deepEqual(await warnings(), [])
 })

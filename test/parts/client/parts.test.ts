@@ -420,20 +420,16 @@ test('at Apache ZooKeeper, the ephemerals of a session stay below what a restart
   t.true(admits(create(276)))
 })
 
-test('a new session in an older state causes one warning', (t) => {
+test('a new session is refused if it begins before what the client had seen', (t) => {
   const seen = new SeenState()
-  const open = (lastZxid: number, before = seen.baseline()): string[] =>
-    warningsOf(() => seen.onOpened({ lastZxid }, before))
-  const first = { lastZxid: 31 }
-  seen.onOpened(first, seen.baseline())
+  const first = { lastZxid: 20 }
+  t.is(seen.admit(first, seen.zxid), undefined)
+  const earlier = seen.zxid
+  first.lastZxid = 31
+  t.is(seen.admit({ lastZxid: 25 }, earlier), undefined)
   seen.onEnded(first)
-  const before = seen.baseline()
-  t.deepEqual(open(31), [])
-  t.deepEqual(open(30), [
-    'this client goes on in an older state: it has seen zxid 0x1f, and its new session begins at 0x1e. ' +
-      'The servers may have lost their data, or belong to another ensemble. Earlier writes can be missing, and new fencing tokens can be smaller than earlier ones',
-  ])
-  t.deepEqual([open(29, before), open(30)], [[], []])
+  t.regex(seen.admit({ lastZxid: 30 }, seen.zxid)?.message ?? '', /zxid 0x1e after 0x1f/)
+  t.is(seen.admit({ lastZxid: 31 }, seen.zxid), undefined)
 })
 
 test('an error number of a server becomes a code and a message', (t) => {
