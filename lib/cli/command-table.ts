@@ -64,19 +64,18 @@ const GATEWAY: OptionTable = {
   'four-letter-words': { value: 'A,B|*', help: 'words to answer, besides srvr and isro' },
   'login-file': {
     value: 'FILE',
-    help: 'passwords of SASL logins, in the format of ZooKeeper’s servers',
+    help: 'users and passwords, in the JAAS format of ZooKeeper’s servers',
   },
   'require-auth': {
     value: 'A,B',
-    help: 'serve only clients that proved one of: ip, digest, sasl, x509',
+    help: 'serve only clients that log in with one of: digest, sasl, x509',
   },
   'read-only': { help: 'let clients read without a leader, if they ask for that' },
-  'enforce-quota': { help: 'also enforce hard quotas that ZooKeeper’s tools have set' },
   'super-digest': { value: 'USER:HASH', help: 'the superuser: user:base64(sha1(user:password))' },
 }
 
 const SERVE: OptionTable = {
-  dir: { value: 'DIR', help: 'directory of its files (VIVARIUM_DIR, or ./data)' },
+  dir: { value: 'DIR', help: 'directory of its files (VIVARIUM_DIR)' },
   size: { value: 'N', help: 'how many processes of the directory vote (1)' },
   'max-state-mib': { value: 'N', help: 'limit on the state (what fits into the memory)' },
   id: { value: 'N', help: 'with --listen and --peers: the id of this member' },
@@ -105,7 +104,7 @@ const SERVE: OptionTable = {
   timeout: { value: 'TIME', help: 'longest wait for the other members at the start (no limit)' },
   'strict-addresses': { help: 'refuse to give a running member another address than its own' },
   observer: { help: 'follow without a vote; --peers then names the voters only' },
-  insecure: { help: 'accept members over a network without a secret or TLS' },
+  insecure: { help: 'on a network, accept members without a secret, clients without a login' },
   ...JSON_OPTION,
 }
 
@@ -118,6 +117,7 @@ export const COMMANDS: readonly Command[] = [
     details: `It stays in the foreground, and prints a line when it serves clients. SIGTERM and SIGINT end it
 cleanly. The sessions of clients continue at other members. Options for clients override a zoo.cfg.
 Processes that share a directory form an ensemble.
+What the options leave open comes from the variables of open, such as VIVARIUM_SECRET.
 The variable VIVARIUM_ARCHIVE names an existing directory for automatic backups.`,
     options: SERVE,
     positionals: [0, 1],

@@ -1,17 +1,21 @@
 /**
- * Detects a directory with the data files of Apache ZooKeeper, so that `vivarium serve` can warn
- * that it does not read them.
+ * Refuses a directory with the data files of Apache ZooKeeper. `vivarium serve` cannot read them,
+ * and ZooKeeper's clients would take its empty tree for their data.
  */
-import { existsSync } from 'node:fs'
-import { basename, join, resolve } from 'node:path'
+import { readdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { exists } from '../shell/platform/presence.js'
+import { usageFailure } from './failure.js'
 
-const FOLDER = 'version-2'
+const DATA_FILE = /^(snapshot|log)\.[0-9a-f]+(\.gz|\.snappy)?$/
 
-/** Returns a note that names `vivarium convert`, if `dir` has ZooKeeper's data. */
-export function notesOnZooKeeperFiles(dir: string): readonly string[] {
-  const folder = basename(resolve(dir)) === FOLDER ? dir : join(dir, FOLDER)
-  if (!existsSync(folder)) return []
-  return [
-    `${folder} holds ZooKeeper's own data, which is not read or served. If it has not been moved in yet, stop ZooKeeper, make a backup with vivarium convert ${dir} FILE, and restore that into a new directory (docs/zookeeper/moving.md)`,
-  ]
+/** @throws Failure (usage) if `dir` is ZooKeeper's `dataDir`, or the folder `version-2` in it. */
+export function checkNoZooKeeperFiles(dir: string): void {
+  const folder = [join(dir, 'version-2'), dir].find(
+    (each) => exists(each) && readdirSync(each).some((name) => DATA_FILE.test(name)),
+  )
+  if (folder === undefined) return
+  throw usageFailure(
+    `${folder} has ZooKeeper's data files, which serve cannot read. Stop ZooKeeper, make a backup with vivarium convert, restore it into a new directory, and serve that one (docs/zookeeper/moving.md). If this directory already has the restored data, move ZooKeeper's files elsewhere`,
+  )
 }

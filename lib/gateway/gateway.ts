@@ -1,6 +1,5 @@
 /** The gateway's server: it accepts ZooKeeper clients and keeps track of their connections. */
 import createDebug from 'debug'
-import cluster from 'node:cluster'
 import { createServer } from 'node:net'
 import type { AddressInfo, Server, Socket } from 'node:net'
 import { warnOfLoopbackServer } from '../app/join/loopback-warning.js'
@@ -116,10 +115,9 @@ export class Gateway {
   async listen(): Promise<void> {
     const { port, host, sharePort } = this.#options
     await new Promise<void>((resolve, reject) => {
-      const onError = (error: Error): void => reject(sharePort ? error : withSharingHint(error))
-      this.#server.once('error', onError)
+      this.#server.once('error', reject)
       this.#server.listen({ port, host, exclusive: !sharePort }, () => {
-        this.#server.off('error', onError)
+        this.#server.off('error', reject)
         resolve()
       })
     })
@@ -240,7 +238,7 @@ export class Gateway {
   #sweep(): void {
     // A worker that disconnects closes its shared servers and waits for their connections. Clients
     // never close theirs, so the gateway must.
-    if (this.#options.sharePort && !this.#server.listening) void this.close()
+    if (this.#port !== 0 && !this.#server.listening) void this.close()
     const now = this.#clock.mono()
     if (this.#sessions.isServing) this.#servedAt = now
     const isReadOnly = this.#isReadOnly
@@ -288,27 +286,16 @@ export class Gateway {
 }
 
 /**
- * In a worker of node:cluster, a port is usually in use because another worker runs the same
- * program.
- */
-function withSharingHint(error: NodeJS.ErrnoException): Error {
-  if (error.code !== 'EADDRINUSE' || !cluster.isWorker) return error
-  const hint =
-    'Another worker may have this port, because gateways do not share one by default. Pass `sharePort: true` to serve() in all workers, or give each its own port'
-  return Object.assign(new Error(`${error.message}. ${hint}`), error)
-}
-
-/**
  * Starts a gateway: a TCP server that speaks ZooKeeper's client protocol, so that `connect` and
  * existing ZooKeeper clients and tools can use this ensemble. Resolves when the gateway listens, by
- * default on `127.0.0.1:2181`. Unless the options say otherwise, connections are not encrypted and
- * need no login.
+ * default on `127.0.0.1:2181`. By default, connections are not encrypted and need no login. An
+ * address that other machines can reach needs a login, client certificates or `insecure`.
  *
  * @param from The result of `open`, or a session's `replica`. With the result of `open`, the
- *   gateway closes together with it, and the workers of `node:cluster` share the port by default.
- *   With a replica, close the gateway first and then the replica.
+ *   gateway closes together with it. With a replica, close the gateway first and then the replica.
  * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid, or if `open` has made this process
  *   a client.
+ * @throws ZooKeeperError `INSECURE` if other machines could connect without a login.
  * @throws The error of `listen` if the port is in use (`EADDRINUSE`) or not allowed (`EACCES`).
  * @example
  * ```ts
@@ -338,6 +325,7 @@ export function serve(
  * several gateways. Close the gateway first and then the replica.
  *
  * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid.
+ * @throws ZooKeeperError `INSECURE` if other machines could connect without a login.
  * @throws The error of `listen` if the port is in use (`EADDRINUSE`) or not allowed (`EACCES`).
  */
 export function serve(replica: ReplicaHandle, options?: GatewayOptions): Promise<Gateway>
@@ -349,9 +337,8 @@ export async function serve(
   if (session === undefined) return serveReplica(from as ReplicaHandle, options)
   if (!session.hasWholeTree)
     throw badArguments('a gateway needs a replica, but open has made this process a client')
-  checkOptions(options)
   const { replica } = session as Session
-  const gateway = await serveReplica(replica, { ...options, sharePort: options?.sharePort ?? true })
+  const gateway = await serveReplica(replica, options)
   const closeAtEnd = (): void => {
     if (session.endReason === undefined) return
     session.off('state', closeAtEnd)

@@ -5,10 +5,12 @@
 import { brief } from '../core/base/brief.js'
 import type { OptionSet } from '../core/base/option-set.js'
 import { IDENTITY_UNITS_MAX } from '../core/base/limits.js'
-import { AUTH_SCHEMES } from '../core/protocol/acl.js'
+import { ZooKeeperError } from '../core/protocol/zookeeper-error.js'
 import { reasonOf } from '../core/base/kind.js'
 import { ELECTION_TIMEOUT_MS_DEFAULT, timeBudgetOf } from '../core/base/time-budget.js'
+import { digestIdentity } from '../app/api/auth.js'
 import { grantedTimeoutMs, SESSION_TIMEOUT_MS_MAX } from '../app/api/lease.js'
+import { isLoopback } from '../app/join/loopback-warning.js'
 import { checkTls } from '../shell/tls/credentials.js'
 import type { CheckedTls, TlsOptions } from '../shell/tls/credentials.js'
 import { FRAME_BYTES_LIMIT } from './bounds.js'
@@ -28,17 +30,25 @@ export interface GatewayOptions {
    */
   readonly port?: number | undefined
   /**
-   * The address to listen on. Without `tls` nothing is encrypted, and without `requiredAuth`
-   * clients need no login, so other machines should reach the gateway only in a trusted network.
+   * The address to listen on. Any other than a loopback address or `localhost` needs
+   * `requiredAuth`, client certificates (`tls` with `ca` and without `allowPlain`), or `insecure`.
+   * Otherwise `serve` rejects with `INSECURE`.
    *
    * @default '127.0.0.1'
    */
   readonly host?: string | undefined
   /**
+   * Allows a `host` that other machines can reach although clients need no login. Everybody who
+   * reaches the port can then read and change all znodes that no ACL protects.
+   *
+   * @default false
+   */
+  readonly insecure?: boolean | undefined
+  /**
    * If true, the workers of `node:cluster` share the port, as their HTTP servers do. Otherwise a
    * second worker fails with `EADDRINUSE`. The option has no effect in other processes.
    *
-   * @default false, but true if `serve` gets the result of `open`
+   * @default true
    */
   readonly sharePort?: boolean | undefined
   /**
@@ -105,15 +115,16 @@ export interface GatewayOptions {
    */
   readonly readOnly?: boolean | undefined
   /**
-   * The passwords by user name, for logins with SASL (DIGEST-MD5). By default, SASL logins are
-   * refused.
+   * The passwords by user name, for logins with SASL (DIGEST-MD5) and for a required `digest`
+   * login. By default, SASL logins are refused.
    */
   readonly saslUsers?: Readonly<Record<string, string>> | undefined
   /**
-   * Requires authentication: a list of the schemes `ip`, `digest`, `sasl` and `x509`. A client must
-   * prove an identity in one of them before any other request; otherwise the request is refused and
-   * the connection is closed. `sasl` needs `saslUsers`. Every client has an `ip` identity, so a
-   * list with `ip` admits all clients.
+   * Requires a login: a list of the schemes `digest`, `sasl` and `x509`. A client must log in with
+   * one of them before any other request; otherwise the request is refused and the connection is
+   * closed. `digest` and `sasl` need `saslUsers`, and admit only these users with their passwords.
+   * `digest` also admits the superuser. Vivarium's own client logs in with `digest` (its option
+   * `auth`) or `x509`.
    *
    * @default []
    */
@@ -145,6 +156,8 @@ export interface CheckedOptions {
   readonly superDigest: string | undefined
   readonly saslUsers: ReadonlyMap<string, string> | undefined
   readonly requiredAuth: ReadonlySet<string>
+  /** The ids of the `digest` identities that count as a login. */
+  readonly digestLogins: ReadonlySet<string>
   readonly enforceQuota: boolean
   readonly readOnly: boolean
   readonly version: string
@@ -152,9 +165,13 @@ export interface CheckedOptions {
 
 export const VERSION = '3.9.0-vivarium, built on 01/02/2026 15:04 UTC'
 
+/** The schemes that can be required. `ip` is none of them, because every client has an address. */
+export const LOGIN_SCHEMES: readonly string[] = ['digest', 'sasl', 'x509']
+
 const NAMES: OptionSet<GatewayOptions> = {
   port: true,
   host: true,
+  insecure: true,
   sharePort: true,
   tls: true,
   tickTime: true,
@@ -171,7 +188,10 @@ const NAMES: OptionSet<GatewayOptions> = {
   version: true,
 }
 
-/** @throws TypeError (`BAD_ARGUMENTS`) for an unknown or invalid option. */
+/**
+ * @throws TypeError (`BAD_ARGUMENTS`) for an unknown or invalid option.
+ * @throws ZooKeeperError `INSECURE` if other machines could connect without a login.
+ */
 export function checkOptions(
   options: GatewayOptions = {},
   electionTimeoutMs: number = ELECTION_TIMEOUT_MS_DEFAULT,
@@ -188,15 +208,14 @@ export function checkOptions(
   integer('minSessionTimeout', least, 1, Number.MAX_SAFE_INTEGER)
   integer('maxSessionTimeout', most, 1, Number.MAX_SAFE_INTEGER)
   if (least > most) throw bad('minSessionTimeout must not be above maxSessionTimeout')
-  const {
-    maxClientConnections = 60,
-    frameBytesMax = FRAME_BYTES_MAX_DEFAULT,
-    superDigest,
-  } = options
-  return {
+  const { maxClientConnections = 60, frameBytesMax = FRAME_BYTES_MAX_DEFAULT } = options
+  const superDigest =
+    options.superDigest === undefined ? undefined : checkDigest(options.superDigest)
+  const saslUsers = options.saslUsers === undefined ? undefined : checkUsers(options.saslUsers)
+  const checked: CheckedOptions = {
     port: integer('port', options.port ?? 2181, 0, 65_535),
     host: text('host', options.host ?? '127.0.0.1'),
-    sharePort: flag('sharePort', options.sharePort ?? false),
+    sharePort: flag('sharePort', options.sharePort ?? true),
     tls: options.tls === undefined ? undefined : checkEncryption(options.tls),
     tickMs,
     timeoutMsMin: grantedTimeoutMs(least),
@@ -209,13 +228,36 @@ export function checkOptions(
     ),
     words: checkWords(options.whitelist ?? []),
     frameBytesMax: integer('frameBytesMax', frameBytesMax, 64, FRAME_BYTES_LIMIT),
-    superDigest: superDigest === undefined ? undefined : checkDigest(superDigest),
-    saslUsers: options.saslUsers === undefined ? undefined : checkUsers(options.saslUsers),
-    requiredAuth: checkSchemes(options.requiredAuth ?? [], options.saslUsers !== undefined),
+    superDigest,
+    saslUsers,
+    requiredAuth: checkSchemes(options.requiredAuth ?? [], saslUsers !== undefined),
+    digestLogins: digestLoginsOf(saslUsers, superDigest),
     enforceQuota: flag('enforceQuota', options.enforceQuota ?? true),
     readOnly: flag('readOnly', options.readOnly ?? false),
     version: text('version', options.version ?? VERSION),
   }
+  if (!flag('insecure', options.insecure ?? false)) checkSecurity(checked)
+  return checked
+}
+
+function checkSecurity({ host, requiredAuth, tls }: CheckedOptions): void {
+  const needsCertificate = tls?.ca !== undefined && !tls.allowPlain
+  if (isLoopback(host) || requiredAuth.size > 0 || needsCertificate) return
+  throw new ZooKeeperError(
+    'INSECURE',
+    `other machines can reach the gateway at ${brief(host)}, and clients need no login: set \`requiredAuth\`, or \`tls\` with \`ca\` and without \`allowPlain\`, or allow it with \`insecure: true\``,
+  )
+}
+
+/** A user with a colon in the name can log in only with SASL. */
+function digestLoginsOf(
+  users: ReadonlyMap<string, string> | undefined,
+  superDigest: string | undefined,
+): ReadonlySet<string> {
+  const ids = [...(users ?? [])]
+    .filter(([user]) => !user.includes(':'))
+    .map(([user, password]) => digestIdentity(user, password).id)
+  return new Set(superDigest === undefined ? ids : [...ids, superDigest])
 }
 
 function checkEncryption(options: unknown): CheckedTls {
@@ -258,10 +300,10 @@ function checkUsers(users: unknown): ReadonlyMap<string, string> {
 function checkSchemes(schemes: readonly string[], hasUsers: boolean): ReadonlySet<string> {
   if (!Array.isArray(schemes)) throw bad('requiredAuth must be a list of schemes')
   for (const scheme of schemes as readonly unknown[]) {
-    if (scheme === 'sasl' && !hasUsers)
-      throw bad("requiredAuth contains 'sasl', so saslUsers must be set")
-    if (typeof scheme !== 'string' || !AUTH_SCHEMES.includes(scheme))
-      throw bad(`requiredAuth: ${JSON.stringify(scheme)} is not one of ${AUTH_SCHEMES.join(', ')}`)
+    if (typeof scheme !== 'string' || !LOGIN_SCHEMES.includes(scheme))
+      throw bad(`requiredAuth: ${JSON.stringify(scheme)} is not one of ${LOGIN_SCHEMES.join(', ')}`)
+    if (scheme !== 'x509' && !hasUsers)
+      throw bad(`requiredAuth contains '${scheme}', so saslUsers must be set`)
   }
   return new Set(schemes)
 }

@@ -446,11 +446,15 @@ export class RequestProcessor {
   }
 
   /**
-   * True if `requiredAuth` is empty, or the client has an identity in one of the required schemes.
+   * True if `requiredAuth` is empty, or the client has logged in with one of its schemes. Any
+   * password gives a `digest` identity for ACLs, so only a listed one is a login.
    */
   get #hasRequiredAuth(): boolean {
-    const { requiredAuth } = this.#link.gateway.options
-    return requiredAuth.size === 0 || this.#auth.some(({ scheme }) => requiredAuth.has(scheme))
+    const { requiredAuth, digestLogins } = this.#link.gateway.options
+    if (requiredAuth.size === 0) return true
+    return this.#auth.some(
+      ({ scheme, id }) => requiredAuth.has(scheme) && (scheme !== 'digest' || digestLogins.has(id)),
+    )
   }
 
   #begin(pending: Pending): void {

@@ -202,7 +202,8 @@ function withSession(session: Coordinator, options: OpenOptions): Deployment {
   return { kind: 'session', session }
 }
 
-function replicaOptionsOf(options: Partial<JoinOptions>, variables: Variables): JoinOptions {
+/** Takes the options that are not given from their variables. */
+export function replicaOptionsOf(options: Partial<JoinOptions>, variables: Variables): JoinOptions {
   const {
     dir = variables.dir() ?? DEFAULT_DIR,
     secret = variables.secret(),

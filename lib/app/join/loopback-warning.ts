@@ -11,6 +11,9 @@ import { lookUp } from '../../shell/dns/lookups.js'
 import { addressIn, formatAddress, isLoopback } from '../../shell/transport/address.js'
 import { warnOnce } from '../api/warning.js'
 
+/** For the gateway, which applies the same rule to its address as members do. */
+export { isLoopback }
+
 const DEBIAN_OWN_ADDRESS = '127.0.1.1'
 const HOSTS_ADVICE = "or give the name this machine's real address in /etc/hosts"
 

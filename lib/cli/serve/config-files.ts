@@ -40,7 +40,7 @@ export function readToken(path: string): string {
   throw usageFailure(`the token in ${path} must be one line of ASCII characters`)
 }
 
-/** Reads the passwords for logins with SASL. */
+/** Reads the passwords of the clients. */
 export function readLogins(
   path: string | undefined,
   section: string,

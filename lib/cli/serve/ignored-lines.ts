@@ -32,6 +32,7 @@ const SUPPORTED: readonly string[] = [
   'readonlymode.enabled',
   'quorumListenOnAllIPs',
   'dynamicConfigFile',
+  'peerType',
   'vivarium.electionTimeout',
   'vivarium.loginFile',
   'vivarium.secretFile',
@@ -46,12 +47,8 @@ const NEVER: readonly (readonly [RegExp, string])[] = [
   [/^electionAlg$/, 'there is only one kind of election'],
   [/^standaloneEnabled$/, 'a single server is an ensemble of one'],
   [/^version$/, 'the version of the members is that of /zookeeper/config'],
-  [/^(group|weight)\./, 'every voter has one vote, and a quorum is a majority of them'],
   [/^dataLogDir$/, 'the log is part of the database in dataDir'],
   [/^admin\.enableServer$/, 'the HTTP server is started by --admin-port'],
-  [/^audit\.enable$/, 'there is no audit log'],
-  [/^peerType$/, 'a member observes if its server line has :observer'],
-  [/^reconfigEnabled$/, 'the superuser may always change the members'],
   [/^skipACL$/, 'access control lists always hold'],
   [/^superUser$/, 'the superuser is set by DigestAuthenticationProvider.superDigest'],
   [/^(sslQuorumReloadCertFiles|client\.certReload)$/i, 'changed files are always read'],
@@ -107,6 +104,8 @@ function warningOf(property: Property, circumstances: Circumstances): string | u
   const ignored = `line ${line}: ${key} is ignored`
   const never = NEVER.find(([keys]) => keys.test(key))
   if (never !== undefined) return `${ignored}: ${never[1]}`
+  // zoo-cfg.ts accepts these only if they describe a plain majority.
+  if (/^(group|weight)\./.test(key)) return undefined
   if (key.startsWith('server.')) {
     if (circumstances.servers > 1) return undefined
     return `${ignored}, except for its port for clients: a single server runs alone`

@@ -1,7 +1,8 @@
 /**
- * Validates the security settings of a zoo.cfg: the keys that restrict access or turn on
- * encryption. An operator relies on them, so none may be silently ignored: `vivarium serve` either
- * applies the value or refuses to start. A key is also recognized if its letter case is wrong.
+ * Validates the security settings of a zoo.cfg: the keys that restrict or record access, or turn
+ * on encryption. An operator relies on them, so none may be silently ignored: `vivarium serve`
+ * either applies the value or refuses to start. A key is also recognized if its letter case is
+ * wrong.
  */
 import { usageFailure } from '../failure.js'
 import type { Property } from './properties.js'
@@ -93,6 +94,12 @@ const RULES: readonly Rule[] = [
   {
     keys: /^SASLAuthenticationProvider\..*$/i,
     why: 'the passwords of SASL are those in vivarium.loginFile',
+  },
+  { keys: /^audit\.enable$/i, why: 'there is no audit log' },
+  {
+    keys: /^reconfigEnabled$/i,
+    accepted: /^true$/i,
+    why: 'the superuser may always change the members',
   },
   { keys: /^ensembleAuthName$/i, why: 'ensembles have no names here' },
 ]

@@ -22,7 +22,6 @@ import { parsePort } from './server-line.js'
 import type { ServerLine } from './server-line.js'
 import { clientTls, memberTls, mergeTlsWithZooCfg } from './tls-flags.js'
 import type { TlsFlags } from './tls-flags.js'
-import { notesOnZooKeeperFiles } from '../zookeeper-files.js'
 import { parseZooCfg } from './zoo-cfg.js'
 import type { ZooCfg } from './zoo-cfg.js'
 import { exists } from '../../shell/platform/presence.js'
@@ -70,7 +69,6 @@ export interface ServeFlags extends TlsFlags {
   readonly 'super-digest'?: string | undefined
   readonly 'login-file'?: string | undefined
   readonly 'require-auth'?: string | undefined
-  readonly 'enforce-quota'?: boolean | undefined
   readonly 'read-only'?: boolean | undefined
   readonly insecure?: boolean | undefined
   readonly observer?: boolean | undefined
@@ -95,7 +93,6 @@ export function planFromFlags(flags: ServeFlags & { readonly dir: string }): Ser
     },
     gateway: {
       port: 2181,
-      enforceQuota: false,
       saslUsers: logins.users,
       ...gatewayFlags(flags),
       ...(tls === undefined ? {} : { tls }),
@@ -105,25 +102,25 @@ export function planFromFlags(flags: ServeFlags & { readonly dir: string }): Ser
       servers,
     },
     admin: administration.admin,
-    notes: [
-      ...notesOnZooKeeperFiles(flags.dir),
-      ...notes,
-      ...logins.notes,
-      ...administration.notes,
-    ],
+    notes: [...notes, ...logins.notes, ...administration.notes],
   }
 }
 
 /**
+ * @param dataDir  The directory, if the file names none.
  * @throws Failure if the file cannot be read, a setting or option is invalid, or an option
  *   contradicts the file.
  */
-export function planFromZooCfg(path: string, flags: ServeFlags): ServePlan {
+export function planFromZooCfg(
+  path: string,
+  flags: ServeFlags,
+  dataDir: string | undefined = flags.dir,
+): ServePlan {
   const text = readText(path)
   try {
     const { port: clientPort, requiredAuth, maxSessionTimeout } = gatewayFlags(flags)
     const hasTimeouts = maxSessionTimeout !== undefined
-    const fallbacks = { dataDir: flags.dir, clientPort, requiredAuth, hasTimeouts }
+    const fallbacks = { dataDir, clientPort, requiredAuth, hasTimeouts }
     const given = Object.entries(flags).flatMap(([name, value]) =>
       value === undefined ? [] : name,
     )
@@ -143,10 +140,11 @@ function planOf(config: ZooCfg, flags: ServeFlags): ServePlan {
   const { insecure } = flags
   const { servers, ...members } =
     own === undefined ? membersFromFlags(flags) : membersOf(own, config)
+  checkPeerType(config, members.observer === true)
   const tls = mergeTlsWithZooCfg(flags, config.tls)
   const loginFile = flags['login-file'] ?? config.loginFile
-  if (loginFile === undefined && config.saslLine !== undefined) {
-    throw usageFailure(`${config.saslLine}: vivarium.loginFile must name the file of passwords`)
+  if (loginFile === undefined && config.loginLine !== undefined) {
+    throw usageFailure(`${config.loginLine}: vivarium.loginFile must name the file of passwords`)
   }
   const logins = readLogins(loginFile, config.loginSection)
   const administration = adminOf(flags)
@@ -216,6 +214,14 @@ function checkExclusions({ dataDir, servers }: ZooCfg, flags: ServeFlags): void 
   const name = names.find((each) => flags[each] !== undefined)
   if (name !== undefined && servers.length > 0)
     throw usageFailure(`--${name} and the lines server.N exclude each other`)
+}
+
+function checkPeerType({ peerType }: ZooCfg, isObserver: boolean): void {
+  const role = isObserver ? 'observer' : 'participant'
+  if (peerType === undefined || peerType.toLowerCase() === role) return
+  throw usageFailure(
+    `peerType=${peerType}, but this server's role is ${role}: a member observes if its server line has :observer`,
+  )
 }
 
 /** Finds this member's `server.N` line, by the file `myid` in the data directory or by `--id`. */
@@ -335,12 +341,11 @@ function withTls(
 
 function notesOn(config: ZooCfg, { host, port, tls }: GatewayOptions): string[] {
   const notes: string[] = []
-  const { dataDir, fourLetterWords } = config
+  const { fourLetterWords } = config
   if (host === undefined) {
     const key = tls === undefined ? 'clientPortAddress' : 'secureClientPortAddress'
     notes.push(`clients are served on 127.0.0.1:${port} only: no ${key} (0.0.0.0 is everywhere)`)
   }
-  notes.push(...notesOnZooKeeperFiles(dataDir))
   for (const word of fourLetterWords) {
     if (word !== '*' && !isKnownWord(word)) notes.push(`there is no four-letter word ${word}`)
   }
@@ -367,7 +372,7 @@ function gatewayFlags(flags: ServeFlags): GatewayOptions {
     ...(superDigest === undefined ? {} : { superDigest }),
     ...timeoutsOf(flags['session-timeout']),
     ...(auth === undefined ? {} : { requiredAuth: auth.split(',').map((scheme) => scheme.trim()) }),
-    ...(flags['enforce-quota'] === true ? { enforceQuota: true } : {}),
+    ...(flags.insecure === true ? { insecure: true } : {}),
     ...(flags['read-only'] === true ? { readOnly: true } : {}),
   }
 }

@@ -9,23 +9,28 @@
  */
 import type { Gateway } from '../../gateway/gateway.js'
 import { checkOptions } from '../../gateway/options.js'
+import type { CheckedOptions, GatewayOptions } from '../../gateway/options.js'
+import { codeOf } from '../../core/base/kind.js'
 import { joinWith } from '../../app/join/join.js'
 import type { OpenReplica } from '../../app/join/replica-handle.js'
 import type { Session } from '../../app/session/session.js'
+import { warnOfUnknownVariables } from '../../open/unknown-variables.js'
+import { Variables } from '../../open/variables.js'
 import type { AdminServer } from './admin-server.js'
 import { flagValue } from '../command.js'
 import type { Flags } from '../command.js'
 import { dataDirectoryOf } from '../data-directory.js'
 import { Interruption } from '../interruption.js'
-import { EXIT, Failure, failureOf } from '../failure.js'
+import { EXIT, Failure, failureOf, usageFailure } from '../failure.js'
 import type { ExitCode } from '../failure.js'
 import type { Output } from '../output.js'
 import { bracketed, planFromFlags, planFromZooCfg } from './serve-plan.js'
 import type { ServeFlags, ServePlan } from './serve-plan.js'
-import { archiveOptionsIn, checkNoIgnoredVariables, notesOnVariables } from './environment.js'
+import { withVariables } from './environment.js'
 import { checkPorts } from './port-check.js'
 import { noteWhileWaiting } from './waiting-notes.js'
 import { parseDuration } from '../times.js'
+import { checkNoZooKeeperFiles } from '../zookeeper-files.js'
 
 /**
  * The longest wait at shutdown for this command's own session to close. Without a quorum the close
@@ -39,18 +44,22 @@ export async function serve(
   output: Output,
 ): Promise<ExitCode> {
   const flags = parsedFlags as ServeFlags
-  const findsDir = file === undefined && flags.dir === undefined
-  if (findsDir) checkNoIgnoredVariables(process.env)
-  const plan =
+  warnOfUnknownVariables(process.env)
+  const variables = new Variables(process.env)
+  const dir = flags.dir ?? variables.dir()
+  if ((file ?? dir) === undefined)
+    throw usageFailure('serve needs a directory for its data: pass --dir, or set VIVARIUM_DIR')
+  const given =
     file === undefined
       ? planFromFlags({ ...flags, dir: dataDirectoryOf(parsedFlags, output) })
-      : planFromZooCfg(file, flags)
+      : planFromZooCfg(file, flags, dir)
+  const plan = withVariables(given, flags, variables)
+  checkNoZooKeeperFiles(plan.join.dir)
   // The options of the gateway are checked before anything is created or opened.
-  const gateways = [plan.gateway, plan.secureGateway].map((each) => each && checkOptions(each))
+  const gateways = [plan.gateway, plan.secureGateway].map((each) => each && checkGateway(each))
   const text = flagValue(parsedFlags, 'timeout')
   const timeoutMs = text === undefined ? undefined : parseDuration('--timeout', text)
-  for (const note of [...plan.notes, ...(findsDir ? [] : notesOnVariables(process.env))])
-    output.note(note)
+  for (const note of plan.notes) output.note(note)
   const interruption = new Interruption()
   try {
     // A single voter founds an ensemble as soon as it opens a new directory. If the command failed
@@ -60,9 +69,23 @@ export async function serve(
   } catch (error) {
     // An interruption makes a waiting `join` reject. The command then ends without an error.
     if (interruption.signal.aborted) return EXIT.ok
-    throw withHint(error)
+    throw withHint(variables.explain(error))
   } finally {
     interruption.stop()
+  }
+}
+
+/** Checks the options of a gateway. The messages about logins name the flags of the command. */
+function checkGateway(options: GatewayOptions): CheckedOptions {
+  const scheme = options.requiredAuth?.find((each) => each === 'digest' || each === 'sasl')
+  if (scheme !== undefined && options.saslUsers === undefined)
+    throw usageFailure(`--require-auth ${scheme} needs --login-file with the users and passwords`)
+  try {
+    return checkOptions(options)
+  } catch (error) {
+    if (codeOf(error) !== 'INSECURE') throw error
+    const message = `other machines can reach the client port at ${options.host}, and clients need no login: pass --require-auth digest with a --login-file, require client certificates (--tls-ca), or allow it with --insecure`
+    throw new Failure(EXIT.refused, 'INSECURE', message, error)
   }
 }
 
@@ -78,7 +101,6 @@ async function run(
   // while the replica waits for the other members.
   const options = {
     ...plan.join,
-    ...archiveOptionsIn(process.env),
     readWithoutLeader: true,
     signal: interruption.signal,
   }

@@ -7,8 +7,8 @@
  * @see org.apache.zookeeper.server.quorum.QuorumPeerConfig
  */
 import { FRAME_BYTES_LIMIT } from '../../gateway/bounds.js'
+import { LOGIN_SCHEMES } from '../../gateway/options.js'
 import { ELECTION_TIMEOUT_MS_MAX, ELECTION_TIMEOUT_MS_MIN } from '../../core/base/time-budget.js'
-import { AUTH_SCHEMES } from '../../core/protocol/acl.js'
 import { usageFailure } from '../failure.js'
 import type { Failure } from '../failure.js'
 import { ignoredLinesIn } from './ignored-lines.js'
@@ -50,15 +50,16 @@ export interface ZooCfg {
    */
   readonly requiredAuth: readonly string[]
   /**
-   * `vivarium.loginFile`: the JAAS file with the passwords for SASL logins. This key exists only in
+   * `vivarium.loginFile`: the JAAS file with the passwords of the clients. This key exists only in
    * vivarium.
    */
   readonly loginFile: string | undefined
   readonly loginSection: string
   /**
-   * The line of zoo.cfg that turns on SASL and so requires `loginFile`. Error messages quote it.
+   * The line of zoo.cfg that turns on logins with passwords, and so requires `loginFile`. Error
+   * messages quote it.
    */
-  readonly saslLine: string | undefined
+  readonly loginLine: string | undefined
   readonly tls: TlsSettings
   /** The file with the secret that all members share. This key exists only in vivarium. */
   readonly secretFile: string | undefined
@@ -68,6 +69,8 @@ export interface ZooCfg {
   readonly listensEverywhere: boolean
   /** The members, ascending by id; empty for a single server. */
   readonly servers: readonly ServerLine[]
+  /** The role that the file claims for this server. It must agree with its `server.N` line. */
+  readonly peerType: string | undefined
   /** One warning for each setting that vivarium ignores, or applies differently from ZooKeeper. */
   readonly warnings: readonly string[]
 }
@@ -108,6 +111,8 @@ export function parseZooCfg(
   const dynamic = dynamicFile === undefined ? [] : dynamicOf(properties, dynamicFile, readFile)
   const servers = parseServers([...properties, ...dynamic].filter(isServer))
   checkLimits(settings, servers)
+  checkEqualVotes(properties, '')
+  checkEqualVotes(dynamic, `${dynamicFile}: `)
   const clientPortAddress = settings.text('clientPortAddress')
   const clientPort =
     portOf(settings, 'clientPort') ??
@@ -129,13 +134,14 @@ export function parseZooCfg(
     containerIntervalMs: settings.integer('znode.container.checkIntervalMs', 1),
     fourLetterWords: listOf(settings.text('4lw.commands.whitelist')),
     superDigest: settings.text('DigestAuthenticationProvider.superDigest'),
-    enforceQuota: settings.flag('enforceQuota'),
+    enforceQuota: settings.text('enforceQuota') === undefined || settings.flag('enforceQuota'),
     readOnly: settings.flag('readonlymode.enabled'),
     ...authOf(settings, properties, fallbacks),
     tls,
     secretFile: settings.text('vivarium.secretFile'),
     listensEverywhere: settings.flag('quorumListenOnAllIPs'),
     servers,
+    peerType: settings.text('peerType'),
     warnings: [
       ...ignoredLinesIn(properties, circumstances),
       ...ignoredLinesIn(dynamic, circumstances).map((each) => `${dynamicFile}: ${each}`),
@@ -161,18 +167,18 @@ function authOf(
   settings: Settings,
   properties: readonly Property[],
   fallbacks: FlagFallbacks,
-): Pick<ZooCfg, 'requiredAuth' | 'loginFile' | 'loginSection' | 'saslLine'> {
+): Pick<ZooCfg, 'requiredAuth' | 'loginFile' | 'loginSection' | 'loginLine'> {
   const provider = properties.find(({ value }) => value.endsWith('.SASLAuthenticationProvider'))
   const requiredAuth = requiredAuthOf(settings, fallbacks)
-  const saslKey = settings.flag('sessionRequireClientSASLAuth')
+  const loginKey = settings.flag('sessionRequireClientSASLAuth')
     ? 'sessionRequireClientSASLAuth'
     : 'enforce.auth.schemes'
   return {
     requiredAuth,
     loginFile: settings.text('vivarium.loginFile'),
     loginSection: settings.text('sasl.serverconfig') ?? 'Server',
-    saslLine: requiredAuth.includes('sasl')
-      ? settings.quote(saslKey)
+    loginLine: requiredAuth.some((scheme) => scheme !== 'x509')
+      ? settings.quote(loginKey)
       : provider && quoted(provider),
   }
 }
@@ -185,11 +191,11 @@ function requiredAuthOf(settings: Settings, fallbacks: FlagFallbacks): readonly 
     if (fallbacks.requiredAuth !== undefined) return fallbacks.requiredAuth
     throw settings.failure('enforce.auth.enabled', 'enforce.auth.schemes must name the schemes')
   }
-  const unknown = schemes.find((scheme) => !AUTH_SCHEMES.includes(scheme))
+  const unknown = schemes.find((scheme) => !LOGIN_SCHEMES.includes(scheme))
   if (unknown === undefined) return schemes
   throw settings.failure(
     'enforce.auth.schemes',
-    `'${unknown}' is none of the supported schemes: ${AUTH_SCHEMES.join(', ')}`,
+    `'${unknown}' is none of the supported schemes: ${LOGIN_SCHEMES.join(', ')}`,
   )
 }
 
@@ -242,6 +248,18 @@ function checkLimits(settings: Settings, servers: readonly ServerLine[]): void {
   }
   const algorithm = settings.integer('electionAlg', 0)
   if (algorithm !== undefined && algorithm !== 3) throw usageFailure('electionAlg can only be 3')
+}
+
+/** Refuses the lines that make a quorum anything other than a majority of the voters. */
+function checkEqualVotes(properties: readonly Property[], prefix: string): void {
+  const group = properties.find(({ key }) => key.startsWith('group.'))
+  const unequal = properties.find(({ key, value }) =>
+    key.startsWith('weight.') ? value !== '1' : key.startsWith('group.') && key !== group?.key,
+  )
+  if (unequal === undefined) return
+  throw usageFailure(
+    `${prefix}${quoted(unequal)}: there are no weights or groups; every voter has one vote, and a quorum is a majority of them`,
+  )
 }
 
 function timesOf(

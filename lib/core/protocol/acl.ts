@@ -39,9 +39,6 @@ export interface Identity {
   readonly id: string
 }
 
-/** The schemes in which a client of a gateway can have an identity. */
-export const AUTH_SCHEMES: readonly string[] = ['ip', 'digest', 'sasl', 'x509']
-
 /**
  * One entry of a znode's access control list (ACL): the permissions that one identity has.
  *

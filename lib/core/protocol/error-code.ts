@@ -123,7 +123,7 @@ export const ERRNO = {
   /**
    * A data file is damaged and no other voter can supply the state, or a restore or recovery was
    * interrupted. Run an interrupted command again. Otherwise keep all files, and recover or
-   * restore.
+   * restore. In a client: the servers have older data than the client has seen.
    */
   DAMAGED: -912,
   /**
@@ -139,7 +139,7 @@ export const ERRNO = {
   INSTALLATION: -914,
   /**
    * Other machines could reach `listen` without authenticating. Give all members a `secret`, or
-   * `tls`.
+   * `tls`. For a gateway's `host`, require a login or client certificates.
    */
   INSECURE: -915,
   /**

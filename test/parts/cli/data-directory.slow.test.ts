@@ -51,8 +51,7 @@ test('a command creates no directory if it needs data, or the data is elsewhere'
   }
   const client = await run(['restore', 'file'], { VIVARIUM_CONNECT: 'server.invalid' })
   t.regex(client.stderr, /needs --dir/)
-  const member = await run(['serve', '--client-port=0'], { VIVARIUM_ID: '1' })
-  t.regex(member.stderr, /VIVARIUM_ID, so it needs --dir/)
+  t.regex((await run(['serve', '--client-port=0'])).stderr, /serve needs a directory/)
   t.deepEqual(readdirSync(cwd), [])
 })
 

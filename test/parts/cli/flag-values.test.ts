@@ -17,7 +17,6 @@ import { parseJsonArgument } from '../../../lib/cli/json-values.js'
 import { Output } from '../../../lib/cli/output.js'
 import { dispatch } from '../../../lib/cli/resources/dispatch.js'
 import { QUEUE } from '../../../lib/cli/resources/queue.js'
-import { checkNoIgnoredVariables, notesOnVariables } from '../../../lib/cli/serve/environment.js'
 import { clientTls, memberTls } from '../../../lib/cli/serve/tls-flags.js'
 import { parseDuration } from '../../../lib/cli/times.js'
 import {
@@ -249,9 +248,6 @@ test('TLS flags and variables of `serve` are used whole, or refused', async (t) 
     ca: undefined,
     crl: undefined,
   })
-  t.deepEqual(notesOnVariables({ VIVARIUM_DIR: 'd', VIVARIUM_CONNECT: 'c' }), [
-    'VIVARIUM_DIR has no effect here: serve takes its settings from its options',
-  ])
   await refuses(t, [
     [() => memberTls(pair), '--tls-ca is missing: members check each other’s certificates'],
     [
@@ -268,10 +264,6 @@ test('TLS flags and variables of `serve` are used whole, or refused', async (t) 
       (name) =>
         [() => clientTls({ [name]: 'none' }), `--${name} needs --tls-cert and --tls-key`] as const,
     ),
-    [
-      () => checkNoIgnoredVariables({ VIVARIUM_DIR: 'd', VIVARIUM_ID: '1', VIVARIUM_SIZE: '3' }),
-      'serve does not read VIVARIUM_ID, VIVARIUM_SIZE, so it needs --dir and its other settings as options',
-    ],
   ])
 })
 

@@ -52,11 +52,20 @@ for (const [lines, keys, flags = ''] of IGNORED) {
 }
 
 test('the lines of the dynamic file are named with that file', (t) => {
-  const dynamic = `${TWO}group.1=1:2\nweight.1=3\nserver.2=c:1:2`
-  const why = 'every voter has one vote, and a quorum is a majority of them'
+  const dynamic = `${TWO}group.1=1:2\nweight.1=1\nserver.2=c:1:2`
   t.deepEqual(warningsOf(`${LIMITS}dynamicConfigFile=/dyn`, '', dynamic).slice(2), [
     '/dyn: line 2: server.2 is ignored: line 5 sets it again',
-    `/dyn: line 3: group.1 is ignored: ${why}`,
-    `/dyn: line 4: weight.1 is ignored: ${why}`,
   ])
+})
+
+test('weights and groups that change what a quorum is are refused', (t) => {
+  for (const [lines, refused] of [
+    ['group.1=1:2\nweight.1=3', 'weight.1=3'],
+    ['group.1=1\ngroup.2=2', 'group.2=2'],
+  ] as const) {
+    t.throws(() => warningsOf(lines), { message: new RegExp(`^line 4: ${refused}: `) })
+    t.throws(() => warningsOf(`${LIMITS}dynamicConfigFile=/dyn`, '', TWO + lines), {
+      message: new RegExp(`^/dyn: line 4: ${refused}: `),
+    })
+  }
 })

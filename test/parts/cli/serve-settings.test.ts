@@ -23,7 +23,7 @@ test('each flag of `serve` reaches the replica, the gateway or the admin server'
   const internals = { bounds: { containerIntervalMs: 60_000 } }
   t.deepEqual(defined(planFromFlags({ dir })), {
     join: { dir },
-    gateway: { port: 2181, enforceQuota: false },
+    gateway: { port: 2181 },
     internals,
     notes: [],
   })
@@ -43,8 +43,7 @@ test('each flag of `serve` reaches the replica, the gateway or the admin server'
     'four-letter-words': 'ruok, mntr',
     'super-digest': 's',
     'session-timeout': '1s-2s',
-    'require-auth': 'ip, sasl',
-    'enforce-quota': true,
+    'require-auth': 'x509, sasl',
     'read-only': true,
     'admin-port': '65535',
     'admin-write': true,
@@ -69,8 +68,8 @@ test('each flag of `serve` reaches the replica, the gateway or the admin server'
       superDigest: 's',
       minSessionTimeout: 1000,
       maxSessionTimeout: 2000,
-      requiredAuth: ['ip', 'sasl'],
-      enforceQuota: true,
+      requiredAuth: ['x509', 'sasl'],
+      insecure: true,
       readOnly: true,
     },
     internals: {
@@ -142,6 +141,9 @@ test('a zoo.cfg gives a member its addresses, and what contradicts it is named',
       ...(observer ? ['quorumListenOnAllIPs: an observer listens where voters dial it'] : []),
     ])
   }
+  t.deepEqual(plan('peerType=observer', { id: '3', 'client-port': '3' }).notes, [local])
+  t.throws(() => plan('peerType=observer', { id: '1' }), { message: /role is participant/ })
+  t.throws(() => plan('peerType=participant', { id: '3' }), { message: /role is observer/ })
   const words = plan('4lw.commands.whitelist=ruok,what', { id: '1' })
   t.deepEqual(
     [words.gateway.whitelist, words.notes],
@@ -273,6 +275,8 @@ test('a security setting is accepted only with a value that holds here', (t) => 
       'x',
       'the passwords of SASL are those in vivarium.loginFile',
     ],
+    ['audit.enable', 'false', 'true', 'there is no audit log'],
+    ['reconfigEnabled', 'true', 'false', 'the superuser may always change the members'],
     ['ensembleAuthName', 'false', 'falser unfalse', 'ensembles have no names here'],
   ] as const
   for (const [keys, accepted, refused, why] of rows) {
@@ -298,12 +302,8 @@ test('a key without an effect is named with the reason', (t) => {
     electionAlg: 'there is only one kind of election',
     standaloneEnabled: 'a single server is an ensemble of one',
     version: 'the version of the members is that of /zookeeper/config',
-    'weight.1': 'every voter has one vote, and a quorum is a majority of them',
     dataLogDir: 'the log is part of the database in dataDir',
     'admin.enableServer': 'the HTTP server is started by --admin-port',
-    'audit.enable': 'there is no audit log',
-    peerType: 'a member observes if its server line has :observer',
-    reconfigEnabled: 'the superuser may always change the members',
     skipACL: 'access control lists always hold',
     superUser: 'the superuser is set by DigestAuthenticationProvider.superDigest',
     'client.certReload': 'changed files are always read',

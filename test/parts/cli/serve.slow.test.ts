@@ -8,6 +8,7 @@ import ava from 'ava'
 import type { ExecutionContext } from 'ava'
 import { CAN_LIMIT_FILE_SIZE, limitFileSize } from '../../file-size-limit.js'
 import { Child, eventually, freePorts, temporaryDirectory } from '../../support.js'
+import { connect } from '../../../lib/client/index.js'
 import { planFromZooCfg } from '../../../lib/cli/serve/serve-plan.js'
 import {
   COMMAND,
@@ -195,10 +196,50 @@ test('an address that other machines can reach needs a secret or --insecure', as
   t.is(await terminate(server), 0)
 })
 
+test('a client port that other machines can reach needs a login or --insecure', async (t) => {
+  const dir = join(temporaryDirectory(t), 'data')
+  const args = ['--dir', dir, '--client-address', '0.0.0.0', '--client-port', '0']
+  const refused = await vivarium(['serve', ...args])
+  t.is(refused.code, 1)
+  t.regex(refused.stderr, /INSECURE.*--require-auth.*--insecure/)
+  t.false(existsSync(dir))
+})
+
+test('a directory with ZooKeeper’s data files is refused, and left as it is', async (t) => {
+  const { dir, path } = zooCfg(t, ['clientPort=0'])
+  const [data, folder] = [join(dir, 'data'), join(dir, 'data', 'version-2')]
+  mkdirSync(folder, { recursive: true, mode: 0o700 })
+  writeFileSync(join(folder, 'snapshot.1a'), '')
+  for (const args of [[path], ['--dir', data], ['--dir', folder]]) {
+    const { code, stderr } = await vivarium(['serve', '--client-port', '0', ...args])
+    t.is(code, 2)
+    t.regex(stderr, /version-2 has ZooKeeper's data files.*vivarium convert/)
+  }
+  t.deepEqual([readdirSync(data), readdirSync(folder)], [['version-2'], ['snapshot.1a']])
+})
+
+test('servers form an ensemble from the variables of `open`', async (t) => {
+  const port = await freePorts(2)
+  const peers = { 1: `tcp://127.0.0.1:${port}`, 2: `tcp://127.0.0.1:${port + 1}` }
+  const children = ['1', '2'].map((id) => {
+    const env = {
+      VIVARIUM_DIR: temporaryDirectory(t),
+      VIVARIUM_ID: id,
+      VIVARIUM_PEERS: JSON.stringify(peers),
+      VIVARIUM_SECRET: 'the secret of both servers',
+    }
+    return Child.start(t, COMMAND, ['serve', '--json', '--client-port', '0'], { env })
+  })
+  t.like(await Promise.all(children.map(serving)), [
+    { id: 1, size: 2 },
+    { id: 2, size: 2 },
+  ])
+})
+
 const MISUSES: readonly (readonly [readonly string[], RegExp])[] = [
   [['--size', 'three'], /--size three/],
   [['--size', '0'], /'size' must be an integer from 1/],
-  [['--size', '3', '--id', '1'], /'size' is for a shared directory/],
+  [['--size', '3', '--id', '1', '--peers', '1=tcp://127.0.0.1:1'], /'size' is for one directory/],
   [['--id', '1', '--listen', 'tcp://a:1', '--peers', 'a:1'], /--peers a:1/],
   [['--client-port', '99999'], /--client-port 99999/],
   [['--session-timeout', 'long'], /--session-timeout long/],
@@ -206,7 +247,9 @@ const MISUSES: readonly (readonly [readonly string[], RegExp])[] = [
   [['--super-digest', 'nobody'], /superDigest/],
   [['--secret-file', '/nonexistent'], /nonexistent/],
   [['--login-file', '/nonexistent'], /nonexistent/],
-  [['--require-auth', 'sasl'], /saslUsers must be set/],
+  [['--require-auth', 'sasl'], /sasl needs --login-file/],
+  [['--require-auth', 'digest'], /digest needs --login-file/],
+  [['--require-auth', 'ip'], /"ip" is not one of/],
   [['--require-auth', 'kerberos'], /kerberos/],
 ]
 
@@ -267,14 +310,15 @@ test('a server applies the settings for clients in its zoo.cfg: logins, quotas, 
   const kept = {
     saslUsers: { bob: 'pw' },
     frameBytesMax: 2 ** 21,
-    enforceQuota: false,
+    enforceQuota: true,
     readOnly: true,
   }
   t.like(gateway, kept)
-  t.like(planFromZooCfg(path, { 'enforce-quota': true }).gateway, { enforceQuota: true })
   const { address } = await serving(startServer(t, [path]))
   t.like(await vivarium(['ls', '--connect', address]), { code: 1 })
-  t.like(await vivarium(['ls', '--connect', address, '--auth', 'digest:joe:pw']), { code: 0 })
+  await t.throwsAsync(connect(address, { auth: 'bob:wrong' }), { code: 'AUTH_FAILED' })
+  await using client = await connect(address, { auth: 'bob:pw' })
+  t.not(await client.exists('/'), null)
 })
 
 test('without clientPortAddress clients are served only on loopback, and a note says so', async (t) => {

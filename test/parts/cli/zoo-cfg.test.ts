@@ -160,12 +160,13 @@ test('the sample configuration of ZooKeeper is understood, and only its limits h
     containerIntervalMs: undefined,
     fourLetterWords: [],
     superDigest: undefined,
-    enforceQuota: false,
+    enforceQuota: true,
     readOnly: false,
+    peerType: undefined,
     requiredAuth: [],
     loginFile: undefined,
     loginSection: 'Server',
-    saslLine: undefined,
+    loginLine: undefined,
     secretFile: undefined,
     listensEverywhere: false,
     servers: [],
@@ -280,21 +281,21 @@ const AUTH = 'org.apache.zookeeper.server.auth'
 /** Lines of zoo.cfg that restrict access, and the resulting configuration. */
 const KEPT: readonly (readonly [string, Partial<ZooCfg>])[] = [
   [
-    'enforce.auth.enabled=true\nenforce.auth.schemes= digest , ip',
-    { requiredAuth: ['digest', 'ip'] },
+    'enforce.auth.enabled=true\nenforce.auth.schemes= digest , x509',
+    { requiredAuth: ['digest', 'x509'] },
   ],
   ['enforce.auth.enabled=TRUE\nenforce.auth.schemes=digest', { requiredAuth: ['digest'] }],
   ['enforce.auth.enabled=false\nenforce.auth.schemes=digest', { requiredAuth: [] }],
   ['enforce.auth.schemes=digest', { requiredAuth: [] }],
   ['sessionRequireClientSASLAuth=true\nenforce.auth.schemes=digest', { requiredAuth: ['sasl'] }],
-  ['sessionRequireClientSASLAuth=true', { saslLine: 'line 3: sessionRequireClientSASLAuth=true' }],
+  ['sessionRequireClientSASLAuth=true', { loginLine: 'line 3: sessionRequireClientSASLAuth=true' }],
   [
     `authProvider.1=${AUTH}.SASLAuthenticationProvider`,
     {
-      saslLine: `line 3: authProvider.1=${AUTH}.SASLAuthenticationProvider`,
+      loginLine: `line 3: authProvider.1=${AUTH}.SASLAuthenticationProvider`,
     },
   ],
-  [`authProvider.1=${AUTH}.DigestAuthenticationProvider`, { saslLine: undefined }],
+  [`authProvider.1=${AUTH}.DigestAuthenticationProvider`, { loginLine: undefined }],
   [
     'vivarium.loginFile=/jaas\nsasl.serverconfig=Mine',
     { loginFile: '/jaas', loginSection: 'Mine' },

@@ -37,24 +37,21 @@ async function start(
   return { workers, said }
 }
 
-test.serial(
-  'workers share a gateway’s port with `sharePort`, and the error names it',
-  async (t) => {
-    const port = await freePorts(2)
-    const rest = `const { serve } = await import('${moduleUrl('gateway')}')
-    const failure = await serve(zk.replica, { port: ${port + 1} }).then(() => '', (error) => error.code + error.stack)
-    await serve(zk.replica, { port: ${port}, sharePort: true })
+test.serial('workers share a gateway’s port unless `sharePort` is false', async (t) => {
+  const port = await freePorts(2)
+  const rest = `const { serve } = await import('${moduleUrl('gateway')}')
+    const failure = await serve(zk.replica, { port: ${port + 1}, sharePort: false }).then(() => '', (error) => error.code)
+    await serve(zk.replica, { port: ${port} })
     process.send(failure)`
-    // A worker that waited for its clients would outlast the test.
-    const { workers, said } = await start(t, rest, { workers: 2, stopTimeout: 10 * HANG_MS })
-    t.regex(said.join(''), /^EADDRINUSE.*`sharePort: true`/)
-    const client = await connect(`127.0.0.1:${port}`, { sessionTimeout: 40_000 })
-    t.teardown(() => client.close())
-    await client.create('/here', '', { ephemeral: true })
-    await workers.restart()
-    t.not(await client.patient.exists('/here'), null)
-  },
-)
+  // A worker that waited for its clients would outlast the test.
+  const { workers, said } = await start(t, rest, { workers: 2, stopTimeout: 10 * HANG_MS })
+  t.is(said.join(''), 'EADDRINUSE')
+  const client = await connect(`127.0.0.1:${port}`, { sessionTimeout: 40_000 })
+  t.teardown(() => client.close())
+  await client.create('/here', '', { ephemeral: true })
+  await workers.restart()
+  t.not(await client.patient.exists('/here'), null)
+})
 
 test.serial('a worker that outlasts `stopTimeout` is killed with a warning', async (t) => {
   const warnings = warningsLike(t, /stopTimeout/)

@@ -1,5 +1,6 @@
 // The options of a gateway: their defaults, their limits, and the messages that refuse them.
 import test from 'ava'
+import { digestIdentity } from '../../../lib/app/api/auth.js'
 import { checkOptions, VERSION } from '../../../lib/gateway/options.js'
 
 const SAFE = Number.MAX_SAFE_INTEGER
@@ -8,7 +9,7 @@ test('a gateway without options has the defaults of ZooKeeper, on the loopback a
   t.deepEqual(checkOptions(), {
     port: 2181,
     host: '127.0.0.1',
-    sharePort: false,
+    sharePort: true,
     tls: undefined,
     tickMs: 2000,
     timeoutMsMin: 4000,
@@ -19,14 +20,25 @@ test('a gateway without options has the defaults of ZooKeeper, on the loopback a
     superDigest: undefined,
     saslUsers: undefined,
     requiredAuth: new Set<string>(),
+    digestLogins: new Set<string>(),
     enforceQuota: true,
     readOnly: false,
     version: VERSION,
   })
 })
 
+test('an address that other machines can reach needs a login or `insecure`', (t) => {
+  const saslUsers = { bob: 'pw' }
+  for (const host of ['0.0.0.0', '::', '10.0.0.1', 'gateway.test']) {
+    for (const open of [{}, { saslUsers }])
+      t.throws(() => checkOptions({ host, ...open }), { code: 'INSECURE' })
+    for (const allowed of [{ insecure: true }, { saslUsers, requiredAuth: ['digest'] }])
+      t.like(checkOptions({ host, ...allowed }), { host })
+  }
+})
+
 test('each option of a gateway replaces its default', (t) => {
-  const same = { port: 65_535, host: '::1', sharePort: true, frameBytesMax: 64, version: 'v' }
+  const same = { port: 65_535, host: '::1', sharePort: false, frameBytesMax: 64, version: 'v' }
   const flags = { superDigest: 'root:ab+/9==', enforceQuota: false, readOnly: true }
   const user = 'u'.repeat(256)
   const checked = checkOptions({
@@ -38,7 +50,7 @@ test('each option of a gateway replaces its default', (t) => {
     maxClientConnections: 0,
     whitelist: ['ruok', 'gtmk', 'stmk'],
     saslUsers: { [user]: '' },
-    requiredAuth: ['sasl', 'ip'],
+    requiredAuth: ['sasl', 'x509'],
   })
   t.deepEqual(checked, {
     ...same,
@@ -50,7 +62,8 @@ test('each option of a gateway replaces its default', (t) => {
     connectionsPerAddress: 0,
     words: new Set(['srvr', 'isro', 'ruok'] as const),
     saslUsers: new Map([[user, '']]),
-    requiredAuth: new Set(['sasl', 'ip']),
+    requiredAuth: new Set(['sasl', 'x509']),
+    digestLogins: new Set([digestIdentity(user, '').id, flags.superDigest]),
   })
   t.is(
     [...checkOptions({ whitelist: ['*'] }).words].sort().join(' '),
@@ -107,7 +120,9 @@ test('a wrong option of a gateway is refused with its name and what is expected'
     [{ saslUsers: { bob: 1 } }, 'the password of "bob" in saslUsers must be a string'],
     [{ requiredAuth: 'ip' }, 'requiredAuth must be a list of schemes'],
     [{ requiredAuth: ['sasl'] }, "requiredAuth contains 'sasl', so saslUsers must be set"],
-    [{ requiredAuth: ['world'] }, 'requiredAuth: "world" is not one of ip, digest, sasl, x509'],
+    [{ requiredAuth: ['digest'] }, "requiredAuth contains 'digest', so saslUsers must be set"],
+    [{ requiredAuth: ['ip'] }, 'requiredAuth: "ip" is not one of digest, sasl, x509'],
+    [{ insecure: 'no' }, 'insecure must be true or false'],
   ]
   for (const [options, message] of rows)
     t.throws(() => checkOptions(options as never), {

@@ -4,6 +4,7 @@ import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { createHash } from 'node:crypto'
 import { DigestMd5Login } from '../../../lib/gateway/digest-md5.js'
+import { digestIdentity } from '../../../lib/app/api/auth.js'
 import { checkOptions } from '../../../lib/gateway/options.js'
 import { FakeSessions } from './fake-sessions.js'
 import type { RawClient } from './raw-client.js'
@@ -201,12 +202,27 @@ test('with `requiredAuth`, the requests of a client without an identity are refu
   t.is(await raw.err({ ...CREATE, path: '/a', acl }), 0)
 })
 
-test('one of the required schemes is enough', async (t) => {
-  const { port } = await served(t, { saslUsers: SASL_USERS, requiredAuth: ['sasl', 'digest'] })
-  const raw = await client(t, port)
-  raw.send({ kind: 'auth', type: 0, scheme: 'digest', auth: Buffer.from('joe:pw') }, -4)
-  t.is(await raw.line(), 'reply -4 0')
-  t.is(await raw.err({ kind: 'sync', path: '/' }), 0)
+test('a required digest login admits only listed users and the superuser', async (t) => {
+  const { port } = await served(t, {
+    saslUsers: { ...SASL_USERS, 'a:b': 'c' },
+    superDigest: digestIdentity('root', 'pw').id,
+    requiredAuth: ['sasl', 'digest'],
+  })
+  for (const [credentials, err] of [
+    [[`bob:${PASSWORD}`], 0],
+    [['root:pw'], 0],
+    [['joe:pw', `bob:${PASSWORD}`], 0],
+    [['bob:wrong'], -124],
+    [['root:wrong'], -124],
+    [[`joe:${PASSWORD}`], -124],
+  ] as const) {
+    const raw = await client(t, port)
+    for (const each of credentials) {
+      raw.send({ kind: 'auth', type: 0, scheme: 'digest', auth: Buffer.from(each) }, -4)
+      t.is(await raw.line(), 'reply -4 0')
+    }
+    t.is(await raw.err({ kind: 'sync', path: '/' }), err, credentials.join())
+  }
 })
 
 test('wrong options for the authentication of clients are refused', (t) => {

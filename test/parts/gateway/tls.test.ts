@@ -5,6 +5,7 @@ import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
 import { connect as connectTls, type ConnectionOptions } from 'node:tls'
 import anyTest, { type ExecutionContext, type TestFn } from 'ava'
 import type { Gateway } from '../../../lib/gateway/index.js'
+import { checkOptions } from '../../../lib/gateway/options.js'
 import { Authority, HAS_OPENSSL } from '../tls/authority.js'
 import { RawClient } from './raw-client.js'
 import { served, until } from './support.js'
@@ -51,6 +52,13 @@ test('with a certificate the gateway speaks TLS 1.2 and 1.3 only, and clients ne
   t.is(await ask(world.port), '', 'a client without TLS')
   await until(() => refusalsOf(world)['TLS_MISMATCH'] === 1)
   t.true(refusalsOf(world)['TLS_FAILED']! >= 1)
+})
+
+test('TLS replaces a login on the network only if every client needs a certificate', (t) => {
+  const [host, mutual] = ['10.0.0.1', { ...server, ca: authority.ca }]
+  for (const tls of [server, { ...mutual, allowPlain: true }])
+    t.throws(() => checkOptions({ host, tls }), { code: 'INSECURE' })
+  t.like(checkOptions({ host, tls: mutual }), { host })
 })
 
 test('with an authority the gateway refuses clients without a valid certificate', async (t) => {

@@ -204,6 +204,8 @@ test.serial('the service is a client of three servers, and outlasts one of them'
   const port = await freePorts(10)
   const cwd = application(t, port + 8)
   writeFileSync(join(cwd, 'secret'), 'secret\n')
+  const logins = /```\n(Server \{[^]*?)```/.exec(PAGE)?.[1] ?? ''
+  writeFileSync(join(cwd, 'logins'), logins, { mode: 0o600 })
   const local = (block: string): string =>
     block
       .replaceAll(/10\.0\.0\.(\d):2888/g, (_, id) => `127.0.0.1:${port + Number(id)}`)
@@ -213,6 +215,7 @@ test.serial('the service is a client of three servers, and outlasts one of them'
       .replace('/var/lib/service --id 1', `data-${id} --id ${id}`)
       .replace('--listen tcp://10.0.0.1', `--listen tcp://10.0.0.${id}`)
       .replace('/etc/service.secret', 'secret')
+      .replace('/etc/service.logins', 'logins')
       .replace('10.0.0.1 --client-port 2181', `127.0.0.1 --client-port ${port + 3 + id}`)
     const args = local(command).trim().split(/\s+/).slice(1)
     return Child.start(t, rootPath('dist/module/cli.js'), args, { cwd })

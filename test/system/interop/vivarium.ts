@@ -24,7 +24,12 @@ export async function startVivarium(lines: readonly string[] = []): Promise<Serv
   const port = await freePorts(1)
   const configuration = join(directory, 'zoo.cfg')
   mkdirSync(join(directory, 'data'))
-  writeFileSync(configuration, configurationText(directory, port, lines))
+  const logins = join(directory, 'jaas.conf')
+  const module = 'org.apache.zookeeper.server.auth.DigestLoginModule'
+  writeFileSync(logins, `Server { ${module} required user_a="b"; };`, { mode: 0o600 })
+  // ZooKeeper accepts any password for a required digest login, but Vivarium needs the users.
+  const own = lines.includes('enforce.auth.schemes=digest') ? [`vivarium.loginFile=${logins}`] : []
+  writeFileSync(configuration, configurationText(directory, port, [...lines, ...own]))
   const process = new ServeProcess(['serve', configuration], port)
   await process.serving()
   const stop = async (): Promise<void> => {
@@ -85,7 +90,7 @@ export class VivariumEnsemble {
     const port = this.ports[index] ?? 0
     const flags = ['--dir', this.#directory, '--size', `${this.ports.length}`]
     flags.push('--client-port', `${port}`, '--session-timeout', '1000-600000')
-    flags.push('--enforce-quota', '--four-letter-words', '*', '--super-digest', SUPER_DIGEST)
+    flags.push('--four-letter-words', '*', '--super-digest', SUPER_DIGEST)
     this.#processes[index] = new ServeProcess(['serve', ...flags], port)
   }
 }
