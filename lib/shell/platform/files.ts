@@ -76,7 +76,8 @@ export function copyFileSync(from: string, to: string, mode?: number): void {
 
 /** Reads UTF-8, without its byte order mark. */
 export function readText(path: string): string {
-  return new TextDecoder().decode(retryWhileBusy(() => fs.readFileSync(path)))
+  // Without an encoding, Node 20 leaks the descriptor if its `fstat` fails.
+  return retryWhileBusy(() => fs.readFileSync(path, 'utf8')).replace(/^\uFEFF/, '')
 }
 
 export function linkSync(from: string, to: string): void {
