@@ -17,7 +17,7 @@ ended if the lock is lost. Exit codes: that of the command; 1 the lock is not fr
       wait: {
         short: 'w',
         value: 'TIME',
-        help: 'longest wait for the lock; here a bare number means seconds',
+        help: 'longest wait for the lock',
       },
       'conflict-exit-code': { short: 'E', value: 'N', help: 'the exit code of that failure (1)' },
       'session-timeout': { value: 'TIME', help: 'how long the lock outlasts a crash (20s)' },

@@ -50,7 +50,7 @@ are raised by as many writes as they count.`,
       plain: { help: 'import although something cannot be kept' },
       dir: {
         value: 'DIR',
-        help: 'write to the replicas of this directory, not to a server',
+        help: 'write to the replicas in DIR (VIVARIUM_DIR, or ./data)',
       },
       ...SECRET_OPTION,
       ...client,

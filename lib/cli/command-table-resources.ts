@@ -3,10 +3,10 @@
  * commands (command-table.ts). These commands manage *resources*: the named objects that a program
  * gets from `open`, as in `shared.queue(NAME)`. Their code is in resources/.
  */
+import { YES_OPTION } from './command.js'
 import type { Command, OptionTable } from './command.js'
 import type { ResourceType } from './resources/dispatch.js'
 
-const YES: OptionTable = { yes: { short: 'y', help: 'delete without asking' } }
 const CREATE: OptionTable = { create: { help: 'accept a NAME under which nothing is stored yet' } }
 const COUNT: OptionTable = {
   count: { value: 'N', help: 'list at most N (50 on a terminal, else all)' },
@@ -39,7 +39,7 @@ const ENTRIES: readonly Entry[] = [
       },
       id: { value: 'ID', isList: true, help: 'list, retry or clear only items with this id' },
       ...COUNT,
-      ...YES,
+      ...YES_OPTION,
       ...CREATE,
     },
     load: async () => (await import('./resources/queue.js')).QUEUE,
@@ -51,7 +51,7 @@ const ENTRIES: readonly Entry[] = [
 
   run     ask the service for one more run
   remove  forget a schedule that no process runs`,
-    options: YES,
+    options: YES_OPTION,
     load: async () => (await import('./resources/schedule.js')).SCHEDULE,
   },
   {
@@ -67,7 +67,7 @@ const ENTRIES: readonly Entry[] = [
     options: {
       ttl: { value: 'TIME', help: 'with set: the time to live (as before; none for a new key)' },
       ...COUNT,
-      ...YES,
+      ...YES_OPTION,
       ...CREATE,
     },
     load: async () => (await import('./resources/store.js')).STORE,
@@ -90,7 +90,7 @@ const ENTRIES: readonly Entry[] = [
 
   set JSON|-  replace the value; - reads standard input
   reset       delete the value, so that the program’s initial one counts`,
-    options: { ...YES, ...CREATE },
+    options: { ...YES_OPTION, ...CREATE },
     load: async () => (await import('./resources/settings.js')).SETTINGS,
   },
 ]

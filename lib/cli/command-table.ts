@@ -2,8 +2,7 @@
  * The table of all commands: their help texts, their flags, and a `run` function that imports the
  * command's module only when it is needed. Some entries are in the files `command-table-*.ts`.
  */
-import { CONNECT_DEFAULT } from './connect-string.js'
-import { JSON_OPTION, SECRET_OPTION } from './command.js'
+import { JSON_OPTION, SECRET_OPTION, YES_OPTION } from './command.js'
 import type { Command, OptionTable } from './command.js'
 import { lockCommand } from './command-table-lock.js'
 import { migrationCommands } from './command-table-migration.js'
@@ -14,13 +13,16 @@ import { WORKER_COMMANDS } from './command-table-workers.js'
 const CONNECT: OptionTable = {
   connect: {
     value: 'HOST:PORT,…[/PATH]',
-    help: `servers to try, and a root for all paths (${CONNECT_DEFAULT})`,
+    help: 'servers to try, and a root for all paths (VIVARIUM_CONNECT)',
   },
   timeout: {
     value: 'TIME',
     help: 'longest wait (5s; with --dir 30s, except for status and top)',
   },
-  'tls-ca': { value: 'FILE', help: 'use TLS; the authority of the servers’ certificates' },
+  'tls-ca': {
+    value: 'FILE',
+    help: 'use TLS, and trust this certificate authority (VIVARIUM_TLS)',
+  },
   'tls-cert': { value: 'FILE', help: 'certificate to show to servers that ask for one' },
   'tls-key': { value: 'FILE', help: 'its key' },
 }
@@ -28,27 +30,31 @@ const CONNECT: OptionTable = {
 /** Flags of the commands that open a session at a server. */
 const CLIENT: OptionTable = {
   ...CONNECT,
-  auth: { value: 'SCHEME:AUTH', isList: true, help: 'credentials, as in digest:user:password' },
+  auth: {
+    value: 'SCHEME:AUTH',
+    isList: true,
+    help: 'credentials; visible in ps, unlike VIVARIUM_AUTH=user:password',
+  },
 }
 
 /** Flags of the commands that can read a directory of replicas instead of a server. */
 const READ_DIRECTORY: OptionTable = {
   dir: {
     value: 'DIR',
-    help: 'read the replicas of this directory, not a server',
+    help: 'read the replicas of this directory (VIVARIUM_DIR, or ./data)',
   },
   id: { value: 'N', help: 'with --dir: this replica (else the one with the newest state)' },
 }
 
 /** Flags of the commands that can join the replicas of a directory to get a session. */
 const JOIN_DIRECTORY: OptionTable = {
-  dir: { value: 'DIR', help: 'join the replicas that run in this directory, not a server' },
+  dir: { value: 'DIR', help: 'join the replicas in this directory (VIVARIUM_DIR, or ./data)' },
   ...SECRET_OPTION,
 }
 
 /** Flags of the commands that can ask the running replicas of a directory for their status. */
 const QUERY_DIRECTORY: OptionTable = {
-  dir: { value: 'DIR', help: 'ask the replicas that run in this directory, not servers' },
+  dir: { value: 'DIR', help: 'ask the replicas in this directory (VIVARIUM_DIR, or ./data)' },
 }
 
 const AFTER_TOKEN: OptionTable = {
@@ -104,7 +110,7 @@ const SERVE: OptionTable = {
   timeout: { value: 'TIME', help: 'longest wait for the other members at the start (no limit)' },
   'strict-addresses': { help: 'refuse to give a running member another address than its own' },
   observer: { help: 'follow without a vote; --peers then names the voters only' },
-  insecure: { help: 'on a network, accept members without a secret, clients without a login' },
+  insecure: { help: 'on a network, need no secret of members and no login of clients' },
   ...JSON_OPTION,
 }
 
@@ -155,7 +161,7 @@ with permission to write /zookeeper/config, and users with access to a member’
       ...CLIENT,
       dir: {
         value: 'DIR',
-        help: 'use the replicas that run in this directory, not a server',
+        help: 'use the replicas in this directory (VIVARIUM_DIR, or ./data)',
       },
       ...SECRET_OPTION,
       ...JSON_OPTION,
@@ -178,6 +184,7 @@ is lost then.`,
       dir: { value: 'DIR', help: 'directory of the member that is left (VIVARIUM_DIR, or ./data)' },
       id: { value: 'N', help: 'its id' },
       lost: { value: 'ID,…', help: 'all members whose disks are lost for good' },
+      ...YES_OPTION,
       ...AFTER_TOKEN,
       ...JSON_OPTION,
     },
@@ -197,6 +204,7 @@ are only cut off, there are two ensembles afterwards.`,
     options: {
       dir: { value: 'DIR', help: 'directory of a running instance (VIVARIUM_DIR, or ./data)' },
       timeout: { value: 'TIME', help: 'longest wait for its answer (30s)' },
+      ...YES_OPTION,
       ...JSON_OPTION,
     },
     positionals: [0, 0],
@@ -319,7 +327,8 @@ are only cut off, there are two ensembles afterwards.`,
     usage: '[options] PATH',
     summary: 'delete a znode',
     options: {
-      recursive: { short: 'r', help: 'also delete everything below it' },
+      recursive: { short: 'r', help: 'also delete everything below it; asks first' },
+      ...YES_OPTION,
       version: { short: 'v', value: 'N', help: 'only if this is its version' },
       ...CLIENT,
       ...JOIN_DIRECTORY,

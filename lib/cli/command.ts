@@ -49,8 +49,12 @@ export const JSON_OPTION: OptionTable = {
   json: { help: 'one JSON value per line instead of text' },
 }
 
+export const YES_OPTION: OptionTable = {
+  yes: { short: 'y', help: 'do not ask for confirmation' },
+}
+
 export const SECRET_OPTION: OptionTable = {
-  'secret-file': { value: 'FILE', help: 'with --dir: the secret of the members, if they have one' },
+  'secret-file': { value: 'FILE', help: 'with --dir: the secret of the members (VIVARIUM_SECRET)' },
   'accept-secret-file': { value: 'FILE', help: 'their second secret, while they change it' },
 }
 
@@ -167,7 +171,7 @@ export function commandHelp(command: Command): string {
   if (details !== undefined) parts.push(details.trim())
   parts.push(`Options:\n${indented(formatFields(options)).trimEnd()}`)
   if (Object.values(command.options).some(({ value }) => value === 'TIME'))
-    parts.push('TIME is a duration such as 500ms, 30s, 1.5m, 2h or 7d. A bare number means ms.')
+    parts.push('TIME is a duration with a unit, such as 500ms, 30s, 1.5m, 2h or 7d.')
   return `${parts.join('\n\n')}\n`
 }
 

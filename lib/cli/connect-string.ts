@@ -9,12 +9,10 @@ import { flagValue } from './command.js'
 import type { Flags } from './command.js'
 import { usageFailure } from './failure.js'
 
-export const CONNECT_DEFAULT = '127.0.0.1:2181'
-
 /** @throws Failure (usage) that names the wrong part. */
 export function connectStringOf(flags: Flags): ConnectString {
   try {
-    return parseConnectString(flagValue(flags, 'connect') ?? CONNECT_DEFAULT)
+    return parseConnectString(flagValue(flags, 'connect') ?? '')
   } catch (error) {
     throw usageFailure(`--connect: ${reasonOf(error)}`)
   }

@@ -9,8 +9,8 @@
  */
 import type { ListedVoter } from '../core/protocol/voter-list.js'
 import type { JoinOptions } from '../app/join/join-options.js'
-import { acceptSecretIn } from '../app/join/secret.js'
 import type { LiveStatus } from '../app/tools/live-state.js'
+import { Variables } from '../open/variables.js'
 import { flagValue } from './command.js'
 import type { Flags } from './command.js'
 import { readSecret } from './serve/config-files.js'
@@ -32,20 +32,16 @@ export function joinOptionsFor(
   flags: Flags,
 ): Omit<JoinOptions, 'dir'> {
   const { ensemble, access } = statuses[0] ?? {}
-  // An instance usually runs in a container, which has its secret in an environment variable and
-  // not in a file. A stopped service cannot tell whether it has one.
-  const isInstance = ensemble?.kind === 'instance' && access?.hasSecret === true
-  const env =
-    isInstance || (flags['start-replica'] === true && access?.hasSecret !== false)
-      ? process.env
-      : {}
-  const { secret = env['VIVARIUM_SECRET'] || undefined } = readSecret(
-    flagValue(flags, 'secret-file'),
-  )
+  // The members tell whether they have a secret, unless they are stopped.
+  const variables = new Variables(access?.hasSecret === false ? {} : process.env)
+  const { secret = variables.secret() } = readSecret(flagValue(flags, 'secret-file'))
   const acceptSecret =
-    readSecret(flagValue(flags, 'accept-secret-file')).secret ?? acceptSecretIn(env)
+    readSecret(flagValue(flags, 'accept-secret-file')).secret ??
+    variables.acceptSecret(secret !== undefined)
   if (access?.hasSecret === true && secret === undefined) {
-    throw usageFailure(`the members in ${dir} have a secret: give it with --secret-file`)
+    throw usageFailure(
+      `the members in ${dir} have a secret: set VIVARIUM_SECRET, or pass --secret-file`,
+    )
   }
   if (access?.hasSecret === false && secret !== undefined) {
     const message = `the members in ${dir} have no secret: leave out --secret-file`
@@ -60,11 +56,13 @@ export function joinOptionsFor(
   }
   const { listen } = ensemble
   const [cert, key, ca] = ['tls-cert', 'tls-key', 'tls-ca'].map((name) => flagValue(flags, name))
-  const tls = memberTls({ 'tls-cert': cert, 'tls-key': key, 'tls-ca': ca })
+  const tls =
+    memberTls({ 'tls-cert': cert, 'tls-key': key, 'tls-ca': ca }) ??
+    (access.hasTls ? new Variables(process.env).memberTls() : undefined)
   const isTcp = listen.startsWith('tcp:')
   if (isTcp && access.hasTls && tls === undefined) {
     throw usageFailure(
-      `the members in ${dir} use TLS: give this machine’s files with --tls-cert, --tls-key and --tls-ca`,
+      `the members in ${dir} use TLS: give this machine’s files with VIVARIUM_TLS, or with --tls-cert, --tls-key and --tls-ca`,
     )
   }
   if (isTcp && !access.hasTls && !access.hasSecret && !access.isInsecure) {

@@ -42,13 +42,6 @@ export class Failure extends Error {
   }
 }
 
-/** No server has answered, so no request was sent. */
-export class NoServerFailure extends Failure {
-  constructor(message: string) {
-    super(EXIT.unreachable, 'CONNECTION_LOSS', message)
-  }
-}
-
 export function usageFailure(message: string): Failure {
   return new Failure(EXIT.usage, 'USAGE', message)
 }

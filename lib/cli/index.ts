@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs'
 import { warnIfUnexpanded } from '../app/api/unexpanded-path.js'
 import { commandHelp, filePathsOf, generalHelp, parseCommand } from './command.js'
 import { COMMANDS } from './command-table.js'
-import { EXIT, NoServerFailure, failureOf, usageFailure } from './failure.js'
+import { EXIT, failureOf, usageFailure } from './failure.js'
 import type { ExitCode } from './failure.js'
 import { Output } from './output.js'
 
@@ -25,17 +25,9 @@ async function main(args: readonly string[]): Promise<number> {
   if (flags['help'] === true) return help(name)
   for (const path of filePathsOf(command, { flags, positionals })) warnIfUnexpanded(path)
   const output = new Output(flags['json'] === true)
-  const findHint = async (): Promise<string | undefined> =>
-    (await import('./target-hint.js')).targetHint(command, rest, process.env)
-  const exitCode = await command.run(flags, positionals, output).catch(async (error: unknown) => {
-    if (!(error instanceof NoServerFailure)) throw error
-    const hint = await findHint()
-    throw hint === undefined ? error : new NoServerFailure(`${error.message}. ${hint}`)
-  })
-  // For `status`, a missing server is a result and not an error.
-  const hint = name === 'status' && exitCode === EXIT.unreachable ? await findHint() : undefined
-  if (hint !== undefined) output.note(hint)
-  return exitCode
+  if (!('connect' in command.options)) return command.run(flags, positionals, output)
+  const { withTarget } = await import('./target.js')
+  return command.run(withTarget(flags, output), positionals, output)
 }
 
 function help(name: string | undefined): ExitCode {

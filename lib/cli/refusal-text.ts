@@ -35,7 +35,8 @@ const MEANINGS: Readonly<Record<Exclude<WireErrorName, 'OK'>, string>> = {
 const OF_RECONFIG: Readonly<Partial<Record<WireErrorName, string>>> = {
   ...REFUSALS,
   RECONFIG_DISABLED: MEANINGS.RECONFIG_DISABLED,
-  NO_AUTH: 'no permission to write /zookeeper/config: use --auth, or the --dir of a member',
+  NO_AUTH:
+    'no permission to write /zookeeper/config: set VIVARIUM_AUTH, or use the --dir of a member',
 }
 
 /** The ends of the messages in which a client reports only a code. */

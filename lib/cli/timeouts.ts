@@ -25,7 +25,7 @@ export interface WaitOptions {
 }
 
 export function waitOptionsOf(flags: Flags, defaultMs: number): WaitOptions {
-  const timeout = parseDuration('--timeout', flagValue(flags, 'timeout') ?? String(defaultMs))
+  const timeout = parseDuration('--timeout', flagValue(flags, 'timeout') ?? `${defaultMs}ms`)
   const output = new Output(isSet(flags, 'json'))
   return {
     timeout,

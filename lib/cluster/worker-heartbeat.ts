@@ -1,4 +1,5 @@
 /** Sends the heartbeats of a worker: its memory, its delay, and the progress of its shutdown. */
+import { truncated } from '../core/base/brief.js'
 import { ignore } from '../app/api/ignored-errors.js'
 import type { RunningWork } from '../app/session/lifecycle/supervision.js'
 import { performance } from '../shell/time/real-time.js'
@@ -75,7 +76,7 @@ export class WorkerHeartbeat {
 }
 
 function shortened(names: readonly string[]): string[] {
-  const first = names.slice(0, NAMES_MAX).map((name) => name.slice(0, NAME_UNITS_MAX))
+  const first = names.slice(0, NAMES_MAX).map((name) => truncated(name, NAME_UNITS_MAX))
   return names.length > NAMES_MAX ? [...first, `${names.length - NAMES_MAX} more jobs`] : first
 }
 

@@ -14,6 +14,8 @@ import type { Slabs } from '../../shell/wire/slab.js'
 import { ignore } from './ignored-errors.js'
 
 const SHOWN_PATH_UNITS_MAX = 200
+/** Enough for an id that consists of a prefix and a UUID or a SHA-256 in hexadecimal. */
+const SHOWN_UNITS_MAX = 100
 const NAME_ADVICE = 'encodeName(key) makes a valid name from any string'
 
 /** The codes that a `TypeError` of this library can have. */
@@ -213,11 +215,15 @@ export function checkListener(listener: unknown): asserts listener is WatchListe
 }
 
 /**
- * Describes a value for an error message. Shows at most 40 characters of a string, and no bytes.
+ * Describes a value for an error message. Shows no bytes, and only the start of a long string, with a
+ * mark after the quotes.
  */
 export function describe(value: unknown): string {
   if (value === null) return 'null'
-  if (typeof value === 'string') return escaped(JSON.stringify(value.slice(0, 40)))
+  if (typeof value === 'string') {
+    const mark = value.length > SHOWN_UNITS_MAX ? '…' : ''
+    return escaped(JSON.stringify(value.slice(0, SHOWN_UNITS_MAX))) + mark
+  }
   if (typeof value === 'object') return Array.isArray(value) ? 'an array' : 'an object'
   if (typeof value === 'function') return 'a function'
   return String(value as number)

@@ -16,7 +16,7 @@ export function checkText(what: string, text: unknown): asserts text is string {
     throw badArguments(`${what} must be a string, not ${describe(text)}`)
   if (text.length <= KEY_UNITS_MAX) return
   throw badArguments(
-    `${what} may have ${KEY_UNITS_MAX} characters, but ${describe(text)}… has ${text.length}`,
+    `${what} may have ${KEY_UNITS_MAX} characters, but ${describe(text)} has ${text.length}`,
   )
 }
 

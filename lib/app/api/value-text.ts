@@ -9,7 +9,7 @@
  */
 import { types } from 'node:util'
 import { parse, stringify } from 'devalue'
-import { escaped } from '../../core/base/brief.js'
+import { escaped, truncated } from '../../core/base/brief.js'
 import { isError, isPromise } from '../../core/base/kind.js'
 import { DATA_BYTES_MAX, UNCHECKED_BYTES_MAX } from '../../core/base/limits.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
@@ -238,7 +238,7 @@ class Copier {
   }
 
   #refusal(what: string, advice: string): Error {
-    const path = this.#steps.map(stepText).join('').slice(0, SHOWN_PATH_UNITS_MAX)
+    const path = truncated(this.#steps.map(stepText).join(''), SHOWN_PATH_UNITS_MAX)
     return badArguments(escaped(`value${path} cannot be stored, because it is ${what}. ${advice}`))
   }
 }

@@ -6,7 +6,7 @@
 import type { DatabaseInspection } from '../../app/tools/inspect.js'
 import { indented, parseInteger, isSet, flagValue } from '../command.js'
 import type { Flags } from '../command.js'
-import { dataDirectoryOf } from '../data-directory.js'
+import { dataDirectoryOf } from '../target.js'
 import { EXIT } from '../failure.js'
 import type { ExitCode } from '../failure.js'
 import type { Output } from '../output.js'

@@ -6,7 +6,8 @@ import { recover } from '../../app/tools/recover.js'
 import { afterTokenOf } from '../after-token.js'
 import { isId, flagValue } from '../command.js'
 import type { Flags } from '../command.js'
-import { dataDirectoryOf } from '../data-directory.js'
+import { confirmLostWrites } from '../confirm.js'
+import { dataDirectoryOf } from '../target.js'
 import { EXIT, usageFailure } from '../failure.js'
 import type { ExitCode } from '../failure.js'
 import type { Output } from '../output.js'
@@ -26,7 +27,9 @@ export async function recoverMember(
   const id = idOf(flagValue(flags, 'id') ?? '', '--id with one id, as in --id 1')
   const lostTexts = (flagValue(flags, 'lost') ?? '').split(',')
   const lost = lostTexts.map((text) => idOf(text, '--lost with ids, as in --lost 2,3'))
-  const recovery = await recover(dir, id, lost, afterTokenOf(flags))
+  const afterToken = afterTokenOf(flags)
+  await confirmLostWrites({ flags, output }, `make a new ensemble from member ${id} in ${dir}`)
+  const recovery = await recover(dir, id, lost, afterToken)
   output.result(recovery, () => {
     const { clusterId, zxid, znodes, tokensAbove, former } = recovery
     const summary = formatFields([

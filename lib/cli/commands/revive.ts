@@ -5,7 +5,8 @@
  */
 import { revive } from '../../app/tools/revive.js'
 import type { Flags } from '../command.js'
-import { dataDirectoryOf } from '../data-directory.js'
+import { confirmLostWrites } from '../confirm.js'
+import { dataDirectoryOf } from '../target.js'
 import { EXIT, Failure, usageFailure } from '../failure.js'
 import type { ExitCode } from '../failure.js'
 import type { Output } from '../output.js'
@@ -18,7 +19,9 @@ export async function reviveInstance(flags: Flags, output: Output): Promise<Exit
     throw usageFailure(
       `revive needs the directory of a running instance, but ${dir} does not exist`,
     )
-  const { id, refusals } = await revive(dir, waitOptionsOf(flags, DIRECTORY_TIMEOUT_MS))
+  const wait = waitOptionsOf(flags, DIRECTORY_TIMEOUT_MS)
+  await confirmLostWrites({ flags, output }, `make the instance in ${dir} the only voter`)
+  const { id, refusals } = await revive(dir, wait)
   if (id === undefined)
     throw new Failure(EXIT.refused, 'BAD_ARGUMENTS', `nothing was changed: ${refusals.join('; ')}`)
   output.result({ id }, () => {

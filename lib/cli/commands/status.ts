@@ -9,7 +9,7 @@ import type { ArchiveReport } from '../../app/archive/archive-report.js'
 import { isSet, flagValue } from '../command.js'
 import type { Flags } from '../command.js'
 import type { Server } from '../../client/link/connect-string.js'
-import { EXIT, Failure, failureOf, usageFailure } from '../failure.js'
+import { EXIT, Failure, failureOf } from '../failure.js'
 import type { ExitCode } from '../failure.js'
 import { membersOf, memberTable, connectToReplicas } from './member-table.js'
 import type { Output } from '../output.js'
@@ -64,7 +64,6 @@ function notesOn({ server, mode, error }: ServerStatus): string[] {
 
 /** Shows the replicas that run in a directory. */
 async function directoryStatus(dir: string, flags: Flags, output: Output): Promise<ExitCode> {
-  if (flags['connect'] !== undefined) throw usageFailure('--dir cannot be used with --connect')
   const live = await connectToReplicas(dir, waitOptionsOf(flags, REPLY_TIMEOUT_MS))
   try {
     const statuses = await live.statuses()

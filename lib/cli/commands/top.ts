@@ -7,7 +7,7 @@ import { onAbort } from '../../app/api/abort.js'
 import { isSet, flagValue } from '../command.js'
 import type { Flags } from '../command.js'
 import { Interruption } from '../interruption.js'
-import { EXIT, Failure, NoServerFailure } from '../failure.js'
+import { EXIT, Failure } from '../failure.js'
 import type { ExitCode } from '../failure.js'
 import { memberTable, membersOf, connectToReplicas } from './member-table.js'
 import type { MemberState } from './member-table.js'
@@ -35,7 +35,7 @@ interface Sample {
 }
 
 export async function top(flags: Flags, output: Output): Promise<ExitCode> {
-  const intervalMs = parseDuration('--interval', flagValue(flags, 'interval') ?? '1000')
+  const intervalMs = parseDuration('--interval', flagValue(flags, 'interval') ?? '1s')
   const source = await sourceOf(flags)
   const interruption = new Interruption()
   try {
@@ -59,7 +59,11 @@ export async function top(flags: Flags, output: Output): Promise<ExitCode> {
     }
     if (hasAnswered || interruption.signal.aborted) return EXIT.ok
     const names = before.members.map(({ member }) => member).join(', ')
-    throw new NoServerFailure(`no member answers${names && `: ${names}`}`)
+    throw new Failure(
+      EXIT.unreachable,
+      'CONNECTION_LOSS',
+      `no member answers${names && `: ${names}`}`,
+    )
   } finally {
     interruption.stop()
     source.close()
@@ -70,7 +74,7 @@ async function sourceOf(flags: Flags): Promise<Source> {
   const dir = flagValue(flags, 'dir')
   if (dir !== undefined) return directorySource(dir, waitOptionsOf(flags, REPLY_TIMEOUT_MS))
   const { servers, tls } = targetsOf(flags)
-  const timeoutMs = parseDuration('--timeout', flagValue(flags, 'timeout') ?? '5000')
+  const timeoutMs = waitOptionsOf(flags, REPLY_TIMEOUT_MS).timeout
   return {
     members: async () => {
       const found = await Promise.all(servers.map((server) => statusOf(server, timeoutMs, tls)))

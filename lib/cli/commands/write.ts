@@ -11,6 +11,7 @@ import { OPEN_ACL_TEXT, parseAcl } from '../acl-text.js'
 import type { ServerSession } from '../connection/server-session.js'
 import { isSet, readStdin, flagValue } from '../command.js'
 import type { Flags } from '../command.js'
+import { confirmDeletion } from '../confirm.js'
 import { Interruption } from '../interruption.js'
 import { EXIT, Failure, failureOf, usageFailure } from '../failure.js'
 import type { ExitCode } from '../failure.js'
@@ -20,6 +21,7 @@ import type { Output } from '../output.js'
 import { walk } from './read.js'
 import { openRemote } from '../connection/remote.js'
 import type { Remote } from '../connection/remote.js'
+import { pluralize, quoted } from '../resources/records.js'
 import { parseDuration } from '../times.js'
 import { statJson, statText } from '../znode-text.js'
 
@@ -43,11 +45,11 @@ export async function create(
   const interruption = isSet(cliFlags, 'hold') ? new Interruption() : undefined
   const remote = await openRemote(cliFlags)
   try {
+    checkSettings([path, remote.toServer(path)], data)
     const sending = isSet(cliFlags, 'parents') ? sendWithParents : send
     const created = await sending(remote.client, mode, remote.toServer(path), data)
     const shown = remote.toUser(created.path)
     output.result({ path: shown, stat: statJson(created.stat) }, () => `${shown}\n`)
-    warnIfInvalidSettings([shown, created.path], data, output)
     if (interruption !== undefined)
       await Promise.race([interruption.interrupted(), remote.client.keepAlive()])
   } catch (error) {
@@ -74,7 +76,7 @@ const PARENT: CreateFlags = { kind: 'create2', flags: 0, ttlMs: 0, acl: parseAcl
 function createFlagsOf(cliFlags: Flags): CreateFlags {
   const acl = parseAcl(flagValue(cliFlags, 'acl') ?? OPEN_ACL_TEXT)
   if (cliFlags['dir'] !== undefined && acl.some(({ scheme }) => scheme === 'auth')) {
-    throw usageFailure("an ACL with the scheme 'auth' needs --connect and --auth")
+    throw usageFailure("an ACL with the scheme 'auth' needs --connect and VIVARIUM_AUTH")
   }
   const [isEphemeral, isSequential] = [isSet(cliFlags, 'ephemeral'), isSet(cliFlags, 'sequential')]
   const ttl = flagValue(cliFlags, 'ttl')
@@ -140,29 +142,24 @@ export async function set(
   const version = versionOf(cliFlags)
   const data = await dataOf(text)
   return withRemote(cliFlags, async ({ client, toServer }) => {
+    checkSettings([path, toServer(path)], data)
     const { body } = await client.request({ kind: 'setData', path: toServer(path), data, version })
     const value = { path, stat: statJson(body.stat) }
     output.result(value, () => (isSet(cliFlags, 'stat') ? statText(body.stat) : ''))
-    warnIfInvalidSettings([path, toServer(path)], data, output)
   })
 }
 
 /**
- * Warns if data that is not JSON was written to `/settings/NAME`, where `shared.settings(NAME)`
- * expects JSON.
+ * Refuses data for `/settings/NAME` that `shared.settings(NAME)` could not load.
  *
  * @param paths The znode's path with and without the chroot.
  */
-function warnIfInvalidSettings(
-  paths: readonly string[],
-  data: Uint8Array | undefined,
-  output: Output,
-): void {
+function checkSettings(paths: readonly string[], data: Uint8Array | undefined): void {
   const path = paths.find((each) => /^\/settings\/[^/]+$/.test(each))
   if (path === undefined || !data?.length || tryParseJson(data) !== undefined) return
   if (showTypedData(data) !== undefined) return
-  output.note(
-    `the data of ${path} is stored, but it is not JSON. A process that loads it as settings will fail at its start. vivarium settings NAME set stores only JSON`,
+  throw usageFailure(
+    `${path} holds settings, but the data is not JSON, so nothing was stored. A shell needs quotes around JSON, as in '{"on":true}' or '"text"'`,
   )
 }
 
@@ -181,6 +178,10 @@ export async function rm(
         'rm -r / is refused, because it would delete the whole tree; name a subtree',
       )
     if (!isRecursive) await client.request({ kind: 'delete', path: toServer(path), version })
+    else if (!isSet(cliFlags, 'yes')) {
+      const count = pluralize((await pathsOf(remote, path)).length, 'znode')
+      await confirmDeletion({ flags: cliFlags, output }, `all of ${quoted(path)} (now ${count})`)
+    }
     const deleted = isRecursive ? await removeAll(remote, path) : 1
     output.result({ path, deleted }, () => '')
   })
@@ -191,9 +192,7 @@ export async function rm(
  * order.
  */
 async function removeAll(remote: Remote, path: string): Promise<number> {
-  const paths: string[] = []
-  for await (const each of walk(remote, path)) paths.push(each.path)
-  paths.reverse()
+  const paths = (await pathsOf(remote, path)).reverse()
   let deleted = 0
   for (let at = 0; at < paths.length; at += DELETE_BATCH_SIZE) {
     const batch = paths.slice(at, at + DELETE_BATCH_SIZE)
@@ -201,6 +200,13 @@ async function removeAll(remote: Remote, path: string): Promise<number> {
     deleted += results.filter(Boolean).length
   }
   return deleted
+}
+
+/** Lists a subtree, parents before their children. */
+async function pathsOf(remote: Remote, path: string): Promise<string[]> {
+  const paths: string[] = []
+  for await (const each of walk(remote, path)) paths.push(each.path)
+  return paths
 }
 
 /** @returns false if the znode was already deleted. */

@@ -146,7 +146,10 @@ function noLeader(dir: string, { timeout }: WaitOptions): Failure {
 
 function wrongSecret(dir: string, flags: Flags): Failure {
   const path = flagValue(flags, 'secret-file')
-  const found = path === undefined ? 'a process without a secret' : `the secret in ${path}`
+  const found =
+    process.env['VIVARIUM_SECRET'] || path
+      ? `the secret in ${path ?? 'VIVARIUM_SECRET'}`
+      : 'a process without a secret'
   const message = `the members in ${dir} refuse ${found}: give theirs with --secret-file. While they change it, give the other one with --accept-secret-file`
   return new Failure(EXIT.unreachable, 'CONNECTION_LOSS', message)
 }

@@ -15,11 +15,6 @@ import type { ZnodeReader } from './znode-reader.js'
 export async function openReader(flags: Flags, output: Output): Promise<ZnodeReader> {
   const dir = flagValue(flags, 'dir')
   if (dir !== undefined) {
-    if (flags['connect'] !== undefined || flags['auth'] !== undefined) {
-      throw usageFailure(
-        '--dir excludes --connect and --auth: read from either a directory or a server',
-      )
-    }
     const { openDirectory } = await import('./directory-reader.js')
     return openDirectory(
       dir,

@@ -10,12 +10,13 @@ import { LINK_CLOCK } from '../../client/link/network.js'
 import { openClient, sessionTimeoutMs } from '../../client/session/client.js'
 import { Random } from '../../core/base/random.js'
 import { abortable } from '../../recipes/common/requests.js'
+import { flagValue } from '../command.js'
 import type { Flags } from '../command.js'
 import { EXIT, Failure } from '../failure.js'
 import { Interruption } from '../interruption.js'
 import { REPLY_TIMEOUT_MS, DIRECTORY_TIMEOUT_MS, waitOptionsOf } from '../timeouts.js'
 import type { WaitOptions } from '../timeouts.js'
-import { directoryOf, openRoute, routeOf } from './remote.js'
+import { openRoute, routeOf } from './remote.js'
 
 const UNFINISHED = 'An action that had begun may be done in part'
 
@@ -30,7 +31,7 @@ export async function withSession(
   flags: Flags,
   work: (session: Coordinator, signal: AbortSignal) => Promise<void>,
 ): Promise<void> {
-  const dir = directoryOf(flags)
+  const dir = flagValue(flags, 'dir')
   const wait = waitOptionsOf(flags, dir === undefined ? REPLY_TIMEOUT_MS : DIRECTORY_TIMEOUT_MS)
   const session = await (dir === undefined ? connect(flags, wait) : joinAsSuperuser(dir, flags))
   const [ended, interruption] = [new AbortController(), new Interruption()]

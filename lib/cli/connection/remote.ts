@@ -102,21 +102,8 @@ interface Route extends ConnectString, Pick<ServerSessionOptions, 'network' | 'c
   readonly leave?: () => Promise<void>
 }
 
-/**
- * Returns the value of `--dir`.
- *
- * @throws Failure (usage) if `--connect` or `--auth` is given too.
- */
-export function directoryOf(flags: Flags): string | undefined {
-  const dir = flagValue(flags, 'dir')
-  if (dir !== undefined && (flags['connect'] !== undefined || flags['auth'] !== undefined)) {
-    throw usageFailure('--dir excludes --connect and --auth: use either a directory or a server')
-  }
-  return dir
-}
-
 export async function routeOf(flags: Flags): Promise<Route> {
-  const dir = directoryOf(flags)
+  const dir = flagValue(flags, 'dir')
   if (dir === undefined) {
     for (const name of ['secret-file', 'accept-secret-file', 'start-replica'])
       if (flags[name] !== undefined) throw usageFailure(`--${name} is for --dir only`)

@@ -14,7 +14,7 @@ import { ADD_WATCH_MODE } from '../../shell/jute/opcodes.js'
 import type { Notification, ReplyBodyOf, ReplyHeader } from '../../shell/jute/replies.js'
 import type { RequestKind } from '../../shell/jute/requests.js'
 import type { Moment } from '../../app/api/lease.js'
-import { NoServerFailure } from '../failure.js'
+import { EXIT, Failure } from '../failure.js'
 import { now } from '../lock/lock-lease.js'
 import { explained } from '../refusal-text.js'
 
@@ -210,10 +210,10 @@ export class ServerSession {
   }
 }
 
-function unreachable(servers: readonly Server[], errors: readonly ClientError[]): NoServerFailure {
+function unreachable(servers: readonly Server[], errors: readonly ClientError[]): Failure {
   const reasons = servers.map(({ name }, index) => {
     const message = explained(errors[index]?.message ?? '')
     return message.includes(name) ? message : `${name}: ${message}`
   })
-  return new NoServerFailure(reasons.join('; '))
+  return new Failure(EXIT.unreachable, 'CONNECTION_LOSS', reasons.join('; '))
 }

@@ -65,7 +65,7 @@ export async function lock(
     waitMs: lockWaitMsOf(flags),
     conflictExitCode: conflictExitCodeOf(flags),
   }
-  const timeoutText = flagValue(flags, 'session-timeout') ?? '20000'
+  const timeoutText = flagValue(flags, 'session-timeout') ?? '20s'
   const sessionTimeoutMs = parseDuration('--session-timeout', timeoutText)
   // Accessing `process.stderr` also opens the stream. If it were opened later, a pipe shared with
   // the command would become non-blocking.
@@ -252,12 +252,12 @@ function stopThisProcess(): void {
   process.kill(process.pid, 'SIGSTOP')
 }
 
-/** Returns the longest wait for the lock in ms. A bare number means seconds, as in flock(1). */
+/** Returns the longest wait for the lock in ms. */
 function lockWaitMsOf(flags: Flags): number {
   const text = flagValue(flags, 'wait')
   if (text === undefined) return isSet(flags, 'nonblock') ? 0 : Infinity
   if (isSet(flags, 'nonblock')) throw usageFailure('--nonblock does not go with --wait')
-  return parseDuration('--wait', text, 0, { maxMs: Infinity, bareUnit: 's' })
+  return parseDuration('--wait', text, 0, { maxMs: Infinity })
 }
 
 function conflictExitCodeOf(flags: Flags): number {

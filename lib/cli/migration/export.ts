@@ -110,7 +110,7 @@ class Export {
     const listing = { path: root, ...(await this.#reader.children(root)) }
     if (!this.#isPlain) {
       const onDenied = (): never => {
-        const message = `${QUOTA_PATH} may not be read: add --auth, or --plain to leave out quotas`
+        const message = `${QUOTA_PATH} may not be read: set VIVARIUM_AUTH, or add --plain to leave out quotas`
         throw new Failure(EXIT.refused, 'NO_AUTH', message)
       }
       this.#quotas = new Map((await ignoreMissing(readQuotas(this.#reader), onDenied))?.quotas)
@@ -248,7 +248,7 @@ class Export {
       this.#reader.settings(path),
     ])
     if (this.#isServer && acl.some(({ scheme, id }) => scheme === 'digest' && id.endsWith(':x'))) {
-      const message = `the ACL of ${path} is hidden: add --auth with a user who may change it`
+      const message = `the ACL of ${path} is hidden: set VIVARIUM_AUTH to a user who may change it`
       throw new Failure(EXIT.refused, 'NO_AUTH', message)
     }
     const texts = aclTexts(acl)

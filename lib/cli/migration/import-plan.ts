@@ -93,7 +93,7 @@ async function checkAcl(target: ImportTarget, { wanted, found }: ImportZnode): P
   for (const entry of text.length <= ACL_LENGTH_MAX ? acl : []) {
     if (await target.acceptsAcl([entry])) continue
     const reason =
-      entry.scheme === 'auth' ? 'needs --auth' : 'has an unknown scheme or an invalid id'
+      entry.scheme === 'auth' ? 'needs VIVARIUM_AUTH' : 'has an unknown scheme or an invalid id'
     const shown = JSON.stringify(truncate(aclTexts([entry]).join()))
     throw refusalAt(wanted, 'INVALID_ACL', `the ACL entry ${shown} ${reason}`)
   }

@@ -133,7 +133,7 @@ async function find(
     throw refusalAt(
       wanted,
       code,
-      `${truncate(path)} exists and may not be read: add --auth, or use --dir`,
+      `${truncate(path)} exists and may not be read: set VIVARIUM_AUTH, or use --dir`,
     )
   }
 }

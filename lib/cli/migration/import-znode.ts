@@ -361,6 +361,6 @@ export function forbidden({ path, wanted }: ImportZnode, what: string): Error {
   return refusalAt(
     wanted,
     'NO_AUTH',
-    `this user may not ${what} ${truncate(path)}: add --auth, or use --dir`,
+    `this user may not ${what} ${truncate(path)}: set VIVARIUM_AUTH, or use --dir`,
   )
 }

@@ -110,7 +110,9 @@ async function readLines(file: string): Promise<readonly WantedZnode[]> {
 function checkIdentities(wanted: readonly WantedZnode[]): void {
   const found = wanted.find(({ acl }) => acl.some(({ scheme }) => scheme === 'auth'))
   if (found === undefined) return
-  throw usageFailure(`${found.location}: an ACL with the scheme 'auth' needs --connect and --auth`)
+  throw usageFailure(
+    `${found.location}: an ACL with the scheme 'auth' needs --connect and VIVARIUM_AUTH`,
+  )
 }
 
 async function write(

@@ -20,7 +20,7 @@ export interface Subtree {
 /** @throws Failure (usage) or TypeError if `path` is invalid. */
 export function subtreeOf(flags: Flags, path: string): Subtree {
   if (!path.startsWith('/')) throw usageFailure(`${path}: invalid znode path; a path starts with /`)
-  const { chroot } = connectStringOf(flags)
+  const chroot = flags['connect'] === undefined ? '' : connectStringOf(flags).chroot
   const root = underChroot(chroot, path)
   checkPath(root)
   return { flags: flagsWithoutChroot(flags), chroot, root }

@@ -56,6 +56,8 @@ export interface ResourceType {
   readonly fetchNames?: typeof fetchChildren
   /** A sentence for the user that explains why a correct name may have nothing stored. */
   readonly missingHint: string
+  /** True if adapters keep data of this type. It is not below `parentPath`. */
+  readonly hasAdapters?: boolean
   /** Returns the columns for the list of all names. */
   summary(resource: Resource): Promise<OutputRecord>
   /** Prints one resource when no action is given. By default, its summary is printed. */
@@ -96,13 +98,23 @@ export async function dispatch(
     const { fetchNames = fetchChildren, parentPath } = resourceType
     const children = (await fetchNames(session, parentPath)).toSorted()
     const all = children.map((child) => resourceOf(nameIn(child), child))
-    if (name === undefined) return listAll(resourceType, all, output)
+    if (name === undefined) {
+      const adapters = await adaptersOf(resourceType, session)
+      if (adapters.length > 0) output.note(adapterText(adapters))
+      else if (all.length === 0)
+        output.note(`there is nothing to list. ${resourceType.missingHint}`)
+      return all.length === 0 ? undefined : listAll(resourceType, all, output)
+    }
     const wanted = resourceOf(name, znodeNameOf(name))
     const isKnown = isSet(flags, 'create') || all.some(({ path }) => path === wanted.path)
     const stored = await storedTextOf(name, (own) => all.some((each) => each.name === own))
     const resource = isKnown ? wanted : all.find((each) => each.name === stored)
-    if (resource === undefined)
+    if (resource === undefined) {
+      const child = znodeNameOf(name)
+      if ((await adaptersOf(resourceType, session)).includes(child))
+        throw notFound(adapterText([child]))
       throw unknownName(resourceType, name, all, allowed.includes('create'))
+    }
     if (action !== undefined) return action.run(resource, rest[0] ?? '', value)
     return (
       resourceType.show?.(resource) ??
@@ -146,7 +158,6 @@ async function listAll(
   all: readonly Resource[],
   output: Output,
 ): Promise<void> {
-  if (all.length === 0) return output.note(`there is nothing to list. ${resourceType.missingHint}`)
   const rows: OutputRecord[] = []
   for (const resource of all) {
     const summaryFields = await resourceType.summary(resource).catch((error: unknown) => {
@@ -160,15 +171,29 @@ async function listAll(
   printRows(output, rows)
 }
 
+/** Returns the znodes of the adapters that were given a name instead of a path. */
+async function adaptersOf({ hasAdapters }: ResourceType, session: Coordinator): Promise<string[]> {
+  return hasAdapters === true ? (await fetchChildren(session, '/adapters')).toSorted() : []
+}
+
+function adapterText(children: readonly string[]): string {
+  const paths = listed(children.map((child) => `/adapters/${child}`))
+  return `this command does not read the data of adapters, which is in ${paths}`
+}
+
+function listed(texts: readonly string[]): string {
+  const rest = texts.length > NAMES_MAX ? [`and ${texts.length - NAMES_MAX} more`] : []
+  return [...texts.slice(0, NAMES_MAX), ...rest].join(', ')
+}
+
 function unknownName(
   { noun, missingHint }: ResourceType,
   name: string,
   all: readonly Resource[],
   mayCreate: boolean,
 ): Failure {
-  const names = all.slice(0, NAMES_MAX).map((each) => quoted(each.name))
-  if (all.length > NAMES_MAX) names.push(`and ${all.length - NAMES_MAX} more`)
-  const others = all.length === 0 ? '' : `, only for ${names.join(', ')}`
+  const names = listed(all.map((each) => quoted(each.name)))
+  const others = all.length === 0 ? '' : `, only for ${names}`
   const advice = mayCreate ? '. If the name is right, add --create' : ''
   return notFound(
     `nothing is stored for the ${noun} ${quoted(name)}${others}. ${missingHint}${advice}`,

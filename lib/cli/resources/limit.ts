@@ -19,6 +19,7 @@ type Usage = {
 export const LIMIT: ResourceType = {
   noun: 'limit',
   parentPath: '/limits',
+  hasAdapters: true,
   missingHint: 'A limit is stored only while a key has used points',
   summary: async (resource) => ({ keys: (await allUsages(resource)).length }),
   actions: {

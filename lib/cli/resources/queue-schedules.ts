@@ -2,7 +2,7 @@
 import { isOverdue } from '../../admin/queue-extras.js'
 import { storedTextOf } from '../../admin/shown-text.js'
 import { Queue } from '../../recipes/queue/queue.js'
-import { confirmDeletion } from './confirm.js'
+import { confirmDeletion } from '../confirm.js'
 import { notFound } from './dispatch.js'
 import type { Resource } from './dispatch.js'
 import { dataCellOf, dataFieldsOf } from './queue-records.js'

@@ -15,7 +15,7 @@ import type { QueueCounts, QueueState } from '../../recipes/queue/index/item-sca
 import { Queue } from '../../recipes/queue/queue.js'
 import { isSet, flagValues } from '../command.js'
 import { usageFailure } from '../failure.js'
-import { confirmDeletion } from './confirm.js'
+import { confirmDeletion } from '../confirm.js'
 import { ErrorGroups } from './error-groups.js'
 import { notFound } from './dispatch.js'
 import type { ResourceType, Resource } from './dispatch.js'

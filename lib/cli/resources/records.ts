@@ -4,7 +4,7 @@
  * inject a line of output.
  */
 import { types } from 'node:util'
-import { escaped } from '../../core/base/brief.js'
+import { escaped, truncated } from '../../core/base/brief.js'
 import { parseInteger, flagValue } from '../command.js'
 import type { Flags } from '../command.js'
 import type { Output } from '../output.js'
@@ -71,7 +71,7 @@ export async function printList<T>(
  * Truncates a text to `length`, and escapes it so that it is one line without control characters.
  */
 export function excerpt(text: string, length: number): string {
-  return escaped(text.length > length ? `${text.slice(0, length).replace(/\p{Cs}$/u, '')}…` : text)
+  return escaped(truncated(text, length))
 }
 
 /** Quotes a text for a message. It is never truncated, because a typing error may be at its end. */

@@ -10,7 +10,7 @@ import { Store } from '../../recipes/store/store.js'
 import type { StoreEntry } from '../../recipes/store/store.js'
 import { flagValue } from '../command.js'
 import { parseDuration } from '../times.js'
-import { confirmDeletion } from './confirm.js'
+import { confirmDeletion } from '../confirm.js'
 import { notFound } from './dispatch.js'
 import type { ResourceType, Resource } from './dispatch.js'
 import { pluralize, printList, printRecord, quoted } from './records.js'
@@ -18,6 +18,7 @@ import { pluralize, printList, printRecord, quoted } from './records.js'
 export const STORE: ResourceType = {
   noun: 'store',
   parentPath: '/stores',
+  hasAdapters: true,
   missingHint: 'A store appears with its first key',
   summary: async (resource) => ({ keys: (await storeOf(resource)).size }),
   actions: {

@@ -411,7 +411,7 @@ function adminOf(flags: ServeFlags): Pick<ServePlan, 'admin' | 'notes'> {
   }
 }
 
-/** Parses the session timeouts, `MAX` or `MIN-MAX` in ms. */
+/** Parses the session timeouts, `MAX` or `MIN-MAX`. */
 function timeoutsOf(
   text: string | undefined,
 ): Pick<GatewayOptions, 'minSessionTimeout' | 'maxSessionTimeout'> {

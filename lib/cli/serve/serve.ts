@@ -19,7 +19,6 @@ import { Variables } from '../../open/variables.js'
 import type { AdminServer } from './admin-server.js'
 import { flagValue } from '../command.js'
 import type { Flags } from '../command.js'
-import { dataDirectoryOf } from '../data-directory.js'
 import { Interruption } from '../interruption.js'
 import { EXIT, Failure, failureOf, usageFailure } from '../failure.js'
 import type { ExitCode } from '../failure.js'
@@ -50,9 +49,7 @@ export async function serve(
   if ((file ?? dir) === undefined)
     throw usageFailure('serve needs a directory for its data: pass --dir, or set VIVARIUM_DIR')
   const given =
-    file === undefined
-      ? planFromFlags({ ...flags, dir: dataDirectoryOf(parsedFlags, output) })
-      : planFromZooCfg(file, flags, dir)
+    file === undefined ? planFromFlags({ ...flags, dir }) : planFromZooCfg(file, flags, dir)
   const plan = withVariables(given, flags, variables)
   checkNoZooKeeperFiles(plan.join.dir)
   // The options of the gateway are checked before anything is created or opened.

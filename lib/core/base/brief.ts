@@ -18,6 +18,11 @@ function shortened(line: string): string {
   return `${line.slice(0, KEPT_UNITS)}… (${omitted} more characters) …${line.slice(-KEPT_UNITS)}`
 }
 
+/** Returns the start of a text, with a mark if something is left out. */
+export function truncated(text: string, unitsMax: number): string {
+  return text.length > unitsMax ? `${text.slice(0, unitsMax).replace(/\p{Cs}$/u, '')}…` : text
+}
+
 /** Control characters, and the marks that reverse the direction of text. */
 const CONTROLS = /[\p{Cc}\u2028-\u202e\u2066-\u2069]/gu
 

@@ -6,6 +6,7 @@
 import { randomInt } from 'node:crypto'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
+import { truncated } from '../../core/base/brief.js'
 import { codeOf } from '../../core/base/kind.js'
 import { INSTANCE_BLOCK_IDS, INSTANCE_ID_MIN } from '../../core/protocol/descriptor.js'
 import { StorageError } from '../storage/storage-error.js'
@@ -97,7 +98,7 @@ function read(path: string): InstanceIds {
     block % INSTANCE_BLOCK_IDS === 0
   const isKnown = version === VERSION || version === OLDER_VERSION
   if (isKnown && isBlock && (id === 1 || id === block)) return { id, block }
-  const message = `${path} is damaged: expected the ids of the instance as JSON, found: ${text.slice(0, 100)}`
+  const message = `${path} is damaged: expected the ids of the instance as JSON, found: ${truncated(text, 100)}`
   throw new StorageError('DAMAGED', message)
 }
 

@@ -70,8 +70,8 @@ test('a bad argument is refused with what was expected and what was received', (
     [() => checkVersion(2 ** 31), 'a version must be a 32-bit integer, not 2147483648'],
     [() => copyData({}), 'data must be a string or a Uint8Array, not an object'],
     [
-      () => checkBoolean('x', 'y'.repeat(41)),
-      `option 'x' must be a boolean, not "${'y'.repeat(40)}"`,
+      () => checkBoolean('x', 'y'.repeat(101)),
+      `option 'x' must be a boolean, not "${'y'.repeat(100)}"…`,
     ],
     [() => checkFunction('the job', 1), 'the job must be a function, not 1'],
     [() => checkListener(undefined), 'a listener must be a function, not undefined'],
@@ -93,7 +93,7 @@ test('a bad argument is refused with what was expected and what was received', (
     [() => checkText('an id', 1), 'an id must be a string, not 1'],
     [
       () => checkText('an id', 'k'.repeat(1025)),
-      `an id may have 1024 characters, but "${'k'.repeat(40)}"… has 1025`,
+      `an id may have 1024 characters, but "${'k'.repeat(100)}"… has 1025`,
     ],
     [
       () => digestIdentity('a:b', 'c'),

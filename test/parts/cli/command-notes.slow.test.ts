@@ -33,7 +33,7 @@ async function start(t: ExecutionContext) {
   t.teardown(() => zk.close({ timeout: 0 }))
   const gateway = await serve(zk.replica, { port: 0 })
   t.teardown(() => gateway.close())
-  const server = { connect: `127.0.0.1:${gateway.port}`, timeout: '45000' }
+  const server = { connect: `127.0.0.1:${gateway.port}`, timeout: '45000ms' }
   const imported = async (lines: object[], flags: Flags = {}, path = '/'): Promise<string[]> => {
     writeFileSync(file, textOf(lines))
     const run = (output: RecordedOutput): unknown =>
@@ -94,7 +94,7 @@ test.serial('a failed import names the cause, and what it may have changed', asy
   ])
   const own = [{ path: '/a' }, { path: '/b', acl: ['world:anyone:r', 'auth::r'] }]
   t.deepEqual(await imported(own, { dir, connect: undefined }), [
-    "2 USAGE: f:2: an ACL with the scheme 'auth' needs --connect and --auth",
+    "2 USAGE: f:2: an ACL with the scheme 'auth' needs --connect and VIVARIUM_AUTH",
   ])
   await zk.create('/full')
   await zk.setQuota('/full', { hardCount: 2 })
@@ -139,7 +139,7 @@ test.serial(
     t.is((await exported({ dir })).at(-1), gone('/ab'))
     await zk.setACL('/zookeeper/quota', acl.world(PERMS.ADMIN))
     t.deepEqual(await exported(server, '/a/soft'), [
-      '1 NO_AUTH: /zookeeper/quota may not be read: add --auth, or --plain to leave out quotas',
+      '1 NO_AUTH: /zookeeper/quota may not be read: set VIVARIUM_AUTH, or add --plain to leave out quotas',
     ])
     t.deepEqual(await exported({ ...server, plain: true }, '/a/soft'), [
       HEADER,
@@ -150,7 +150,7 @@ test.serial(
     await zk.create('/hidden', '', { acl: [...acl.readOnly, ...acl.digest('ann', 'secret')] })
     t.deepEqual(await exported({ ...server, plain: true }, '/hidden'), [
       HEADER,
-      '1 NO_AUTH: the ACL of /hidden is hidden: add --auth with a user who may change it',
+      '1 NO_AUTH: the ACL of /hidden is hidden: set VIVARIUM_AUTH to a user who may change it',
     ])
   },
 )

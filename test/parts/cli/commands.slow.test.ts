@@ -57,7 +57,7 @@ test('a znode that was created can be listed, read, changed and deleted', async 
   t.is(await said('ls', '/life'), 'a\nb\n')
   t.is(await said('rm', '/life/b'), '')
   t.is(await said('ls', '-R', '/life'), '/life\n/life/a\n')
-  t.is(await said('rm', '-r', '/life'), '')
+  t.is(await said('rm', '-r', '-y', '/life'), '')
   t.notRegex(await said('ls'), /life/)
 })
 
@@ -86,7 +86,9 @@ test('with --json everything is one JSON value per line', async (t) => {
   t.like(jsonOf(await said('set', '--json', '/json', 'y')), [
     { path: '/json', stat: { version: 1 } },
   ] as unknown[])
-  t.deepEqual(jsonOf(await said('rm', '--json', '-r', '/json')), [{ path: '/json', deleted: 3 }])
+  t.deepEqual(jsonOf(await said('rm', '--json', '-r', '-y', '/json')), [
+    { path: '/json', deleted: 3 },
+  ])
   const { code, stderr } = await run('get', '--json', '/json')
   t.is(code, 1)
   t.like(jsonOf(stderr), [{ error: { code: 'NO_NODE', errno: -101 } }] as unknown[])
@@ -120,8 +122,8 @@ test('sequential, container and TTL znodes can be created', async (t) => {
   t.is(await said('create', '-s', '/kinds/n-'), '/kinds/n-0000000000\n')
   t.is(await said('create', '-s', '/kinds/n-'), '/kinds/n-0000000001\n')
   t.is(await said('create', '-c', '/kinds/box'), '/kinds/box\n')
-  t.is(await said('create', '-t', '60000', '/kinds/brief'), '/kinds/brief\n')
-  t.regex(await said('create', '-s', '-t', '60000', '/kinds/t-'), /^\/kinds\/t-\d{10}\n$/)
+  t.is(await said('create', '-t', '60000ms', '/kinds/brief'), '/kinds/brief\n')
+  t.regex(await said('create', '-s', '-t', '60000ms', '/kinds/t-'), /^\/kinds\/t-\d{10}\n$/)
   t.is((await run('create', '-c', '-s', '/kinds/no')).code, 2)
 })
 
@@ -149,7 +151,7 @@ test('`watch` prints events until --count is reached', async (t) => {
   await eventually('the watch is set', () => child.stderr.includes('watches /watched'))
   await said('set', '/watched', 'x')
   await said('create', '/watched/child')
-  await said('rm', '-r', '/watched')
+  await said('rm', '-r', '-y', '/watched')
   const { code, stdout } = await child.end()
   t.is(code, 0)
   const events = [
@@ -186,7 +188,7 @@ test('every command reads a connect string as `connect` does', async (t) => {
   const lock = HAS_SIGNALS ? [['lock', '/a', '--', 'true']] : []
   for (const words of [['ls'], ['status'], ['export', '/'], ...lock]) {
     const [command = '', ...rest] = words
-    const { code, stderr } = await vivarium([command, '--timeout', '45000', ...repeated, ...rest])
+    const { code, stderr } = await vivarium([command, '--timeout', '45000ms', ...repeated, ...rest])
     t.is(code, 2, command)
     t.regex(stderr, /USAGE: --connect: .* the chroot must come once/)
   }
@@ -268,8 +270,8 @@ const MISUSES: readonly (readonly [readonly string[], RegExp])[] = [
   [['create', '/a', '--acl', 'world:anyone'], /--acl world:anyone/],
   [['create', '/a', '--auth', 'nobody'], /--auth has no scheme(?!.*nobody)/],
   [['watch', '/a', '--count', 'many'], /--count many/],
-  [['ls', '--dir', '/x', '--auth', 'a:b'], /excludes/],
-  [['ls', '--id', '1'], /--id is for --dir/],
+  [['ls', '--dir', '/x', '--auth', 'a:b'], /--auth is for servers/],
+  [['ls', '--connect', 'a.invalid', '--id', '1'], /--id is for --dir/],
 ]
 
 for (const [args, message] of MISUSES) {
@@ -283,11 +285,6 @@ for (const [args, message] of MISUSES) {
     t.regex(result.stderr, message)
   })
 }
-
-test('an empty --dir of `inspect` means the working directory', async (t) => {
-  const { code, stdout } = await vivarium(['inspect', '--dir', '.'])
-  t.like(await vivarium(['inspect', '--dir', '']), { code, stdout })
-})
 
 test('an invalid port is wrong usage', async (t) => {
   t.is((await vivarium(['ls', '--connect', '127.0.0.1:x'])).code, 2)

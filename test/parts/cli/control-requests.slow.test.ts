@@ -83,7 +83,7 @@ test('commands wait until --timeout for a name, and for the end of a start', asy
     ['c', unknown],
     [undefined, '3 CONNECTION_LOSS: the workers have not started yet'],
   ]) {
-    stage.begin((output) => listWorkers({ dir, name, timeout: '200' }, output))
+    stage.begin((output) => listWorkers({ dir, name, timeout: '200ms' }, output))
     for (const count of [2, 4]) {
       await stage.until(() => asked.length === count && stage.isSleeping)
       await stage.advance(100)

@@ -244,7 +244,7 @@ onUnix(
     }
     const empty = temporaryDirectory(t)
     for (const dir of [empty, join(empty, 'missing')])
-      t.deepEqual(await printed((output) => reload({ dir, timeout: '1' }, output)), [
+      t.deepEqual(await printed((output) => reload({ dir, timeout: '1ms' }, output)), [
         `3 CONNECTION_LOSS: vivarium start does not run with the directory ${dir}, or its program has not called open or join there: until that call, it cannot be reloaded or scaled. --dir names another data directory`,
       ])
   },
@@ -278,11 +278,11 @@ onUnix('`lock` refuses wrong flags before it looks for a replica', async (t) => 
   const dir = temporaryDirectory(t)
   const rows: (readonly [Flags, string, string])[] = [
     [{}, '', 'the name of the command is empty'],
-    [{ nonblock: true, wait: '1' }, 'true', '--nonblock does not go with --wait'],
+    [{ nonblock: true, wait: '1s' }, 'true', '--nonblock does not go with --wait'],
     [
       { wait: 'x' },
       'true',
-      '--wait x: expected a duration such as 500ms, 30s, 1.5m, 2h or 7d; a number without a unit means seconds',
+      '--wait x: expected a duration with a unit, such as 500ms, 30s, 1.5m, 2h or 7d',
     ],
     ...['256', '-1', '1.0'].map(
       (text) =>
@@ -295,7 +295,7 @@ onUnix('`lock` refuses wrong flags before it looks for a replica', async (t) => 
     [
       { wait: '99d', 'conflict-exit-code': '255', 'session-timeout': '0' },
       'true',
-      '--session-timeout 0: expected at least 1ms; a number without a unit means ms',
+      '--session-timeout 0: expected at least 1ms',
     ],
   ]
   for (const [flags, word, message] of rows)

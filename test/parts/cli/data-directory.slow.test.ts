@@ -1,23 +1,25 @@
-// Without `--dir`, a command finds the data as `open` does, or shows how to reach it.
-import { spawnSync } from 'node:child_process'
+// Without `--dir`, a command finds the data as `open` does.
 import { readdirSync, realpathSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
-import { COMMANDS } from '../../../lib/cli/command-table.js'
-import { targetHint } from '../../../lib/cli/target-hint.js'
-import { shellQuote } from '../../../lib/core/base/shell-quote.js'
+import { KeyvStore } from '../../../lib/adapters/keyv.js'
 import { open } from '../../../lib/index.js'
 import { Child, temporaryDirectory } from '../../support.js'
-import { COMMAND, serving, vivarium } from './support.js'
+import { COMMAND, LONG_TIMEOUT, serve, serving, vivarium } from './support.js'
 
 const NEED_DATA = [
-  ['backup', 'file'],
-  ['inspect'],
-  ['revive'],
-  ['recover', '--id=1', '--lost=2,3', '--after-token=none'],
-]
-/** In a network namespace of its own, nothing listens at the default address. */
-const withoutNetwork = spawnSync('unshare', ['-rn', 'true']).status === 0 ? test.serial : test.skip
+  'backup file',
+  'inspect',
+  'revive -y',
+  'recover --id=1 --lost=2,3 --after-token=none -y',
+  'status',
+  'top',
+  'ls',
+  'set /a b',
+  'member list',
+  'export /',
+  'store carts clear -y',
+].map((line) => line.split(' '))
 
 test('commands use VIVARIUM_DIR or ./data, and say which', async (t) => {
   const cwd = realpathSync.native(temporaryDirectory(t))
@@ -55,71 +57,59 @@ test('a command creates no directory if it needs data, or the data is elsewhere'
   t.deepEqual(readdirSync(cwd), [])
 })
 
-withoutNetwork('without a server, the error shows a command that works', async (t) => {
-  const dir = join(temporaryDirectory(t), "Ann's $data")
+test('a command changes the data that `open` would use, and a flag wins', async (t) => {
+  const cwd = realpathSync.native(temporaryDirectory(t))
+  const server = await serve(t, ['--dir', join(cwd, 'server')])
+  const [named, connect] = [join(cwd, 'named'), `${server.address}/app`]
+  await vivarium(['create', '--connect', server.address, '/app'])
+  const services = await Promise.all(
+    [{ dir: join(cwd, 'data') }, { dir: named }, { connect }].map((options) => open(options)),
+  )
+  t.teardown(() => Promise.all(services.map((shared) => shared.close())))
+  const rows: [env: Record<string, string>, flags: string[], kept: boolean[], stderr: RegExp][] = [
+    [{}, [], [false, true, true], /data \(the default\)/],
+    [{ VIVARIUM_DIR: named }, [], [true, false, true], /named \(VIVARIUM_DIR\)/],
+    [{ VIVARIUM_CONNECT: connect }, [], [true, true, false], /app \(VIVARIUM_CONNECT\)/],
+    [{ VIVARIUM_DIR: named }, ['--connect', connect], [true, true, false], /^$/],
+    [{ VIVARIUM_CONNECT: connect }, ['--dir', named], [true, false, true], /^$/],
+    [{ VIVARIUM_CONNECT: connect, VIVARIUM_DIR: named }, [], [true, true, true], /Leave out one/],
+  ]
+  for (const [env, flags, kept, note] of rows) {
+    const stores = services.map((shared) => shared.store('carts'))
+    for (const store of stores) await store.set('ann', 1)
+    const args = ['store', 'carts', 'clear', '--yes', ...flags, ...LONG_TIMEOUT]
+    const { stderr } = await Child.start(t, COMMAND, args, { cwd, env }).end()
+    t.regex(stderr.replace(/.*waits at most.*\n/g, ''), note)
+    t.deepEqual(await Promise.all(stores.map((store) => store.has('ann'))), kept, stderr)
+  }
+})
+
+test('VIVARIUM_AUTH and VIVARIUM_TLS count for servers, unless flags replace them', async (t) => {
+  const dir = temporaryDirectory(t)
+  const { address } = await serve(t, ['--dir', join(dir, 'server')])
+  const env = { VIVARIUM_CONNECT: address, VIVARIUM_AUTH: 'ann:secret' }
+  const run = (args: string[], more = {}) =>
+    Child.start(t, COMMAND, [...args, ...LONG_TIMEOUT], { env: { ...env, ...more } }).end()
+  t.like(await run(['create', '--acl', 'auth::cdrwa', '/own']), { code: 0 })
+  t.like(await vivarium(['get', '--connect', address, '--auth', 'digest:ann:secret', '/own']), {
+    code: 0,
+  })
+  t.regex((await run(['get', '/own', '--auth', 'digest:bob:x'])).stderr, /NO_AUTH/)
+  writeFileSync(join(dir, 'ca.crt'), 'no certificate')
+  const tls = { VIVARIUM_TLS: dir }
+  t.regex((await run(['ls'], tls)).stderr, /ca\.crt is not a PEM file/)
+  t.regex((await run(['ls', '--tls-ca', join(dir, 'other')], tls)).stderr, /cannot be read/)
+})
+
+test('`store` and `limit` say where the data of an adapter is', async (t) => {
+  const dir = temporaryDirectory(t)
   const shared = await open({ dir })
   t.teardown(() => shared.close())
-  await shared.store('my carts').set('ann', 1)
-  const env = { PATH: process.env['PATH'], VIVARIUM_DIR: dir, NODE: process.execPath, COMMAND }
-  const shell = (line: string) =>
-    spawnSync('unshare', ['-rn', 'sh', '-c', `vivarium() { "$NODE" "$COMMAND" "$@"; }; ${line}`], {
-      env,
-      encoding: 'utf8',
-    })
-  for (const line of ['status', 'top --interval 1', 'ls -R /', 'store "my carts" get ann']) {
-    const { status, stderr } = shell(`vivarium ${line}`)
-    t.is(status, 3)
-    t.like(shell(/run: (.*)/.exec(stderr)?.[1] ?? 'false'), { status: 0 }, stderr)
+  await new KeyvStore(shared, 'cache').set('tea', '3 euros')
+  for (const args of [['store'], ['store', 'cache'], ['limit', 'cache']]) {
+    const { stderr } = await vivarium([...args, '--dir', dir])
+    t.regex(stderr, /adapters, which is in \/adapters\/cache\n/)
+    t.notRegex(stderr, /nothing/)
   }
-})
-
-test('the shown command has no secret, and names only data that exists', (t) => {
-  const dir = temporaryDirectory(t)
-  const hint = (line: string, values: Record<string, string> = { VIVARIUM_DIR: dir }): string => {
-    const [name, ...args] = line.split(' ')
-    return (
-      targetHint(
-        COMMANDS.find((each) => each.name === name)!,
-        args,
-        values,
-      ) ?? ''
-    )
-  }
-  t.regex(hint('ls'), /^--connect names/)
-  writeFileSync(join(dir, '1.db'), '')
-  t.is(hint('ls --connect a'), '')
-  const client = { VIVARIUM_CONNECT: 'a:1/app' }
-  t.regex(hint('ls /', client), /run: vivarium ls --connect a:1\/app \/$/)
-  for (const start of [
-    'ls --auth=digest:a:',
-    'set /a ',
-    'create /a ',
-    'store a set b ',
-    'settings a set ',
-    'lock /a -- login ',
-  ])
-    t.notRegex(hint(`${start}secret`) + hint(`${start}secret`, client), /secret/)
-})
-
-test('the hint repeats a harmless command, and otherwise says what to add', (t) => {
-  const dir = temporaryDirectory(t)
-  const hint = (line: string, values: Record<string, string> = {}): string | undefined => {
-    const [name, ...args] = line.split(' ')
-    const command = COMMANDS.find((each) => each.name === name)!
-    return targetHint(command, args, { VIVARIUM_DIR: dir, ...values })
-  }
-  const general = '--connect names another server, and --dir the data directory of a service'
-  for (const name of ['x1.db', '1.db-wal']) writeFileSync(join(dir, name), '')
-  for (const name of ['.', 'missing', 'x1.db'])
-    t.is(hint('ls', { VIVARIUM_DIR: join(dir, name) }), general)
-  writeFileSync(join(dir, '12.db'), '')
-  const [start, flag] = ['To use the data directory,', `--dir ${shellQuote(dir)}`]
-  t.is(hint('create /a'), `${start} run: vivarium create ${flag} /a`)
-  t.is(hint('ls', { npm_command: 'exec' }), `${start} run: npx vivarium ls ${flag}`)
-  t.is(hint('set /a b'), `${start} repeat the command with ${flag} after vivarium set`)
-  t.is(hint('ls --auth a:b'), general)
-  t.is(
-    hint('ls --auth a:b', { VIVARIUM_CONNECT: 'a:1' }),
-    'To use the servers of VIVARIUM_CONNECT, repeat the command with --connect a:1 after vivarium ls',
-  )
+  t.like(await vivarium(['stat', '/adapters/cache', '--dir', dir]), { code: 0 })
 })

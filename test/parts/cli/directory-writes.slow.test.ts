@@ -30,7 +30,7 @@ test('create, set, rm and watch need only the directory, and ignore ACLs', async
     '',
   ])
   t.regex((await vivarium(['rm', '--dir', dir, '/app'])).stderr, /NOT_EMPTY/)
-  t.like(await vivarium(['rm', '--dir', dir, '-r', '/app']), { code: 0 })
+  t.like(await vivarium(['rm', '--dir', dir, '-r', '-y', '/app']), { code: 0 })
   t.is(zk.existsSync('/app'), null)
   t.is(zk.replica.status().sessions, 1)
 
@@ -46,7 +46,10 @@ test('a listed member is reached by its directory and its secret', async (t) => 
   const zk = await join({ dir, id: 1, listen, peers: { 1: listen }, secret: 'open sesame' })
   t.teardown(() => zk.close({ timeout: 0 }))
   const create = ['create', '--dir', dir, '/a']
-  t.regex((await vivarium(create)).stderr, /have a secret: give it with --secret-file/)
+  t.regex(
+    (await vivarium(create)).stderr,
+    /have a secret: set VIVARIUM_SECRET, or pass --secret-file/,
+  )
   writeFileSync(`${dir}/secret`, 'open sesame\n', { mode: 0o600 })
   t.like(await vivarium([...create, '--secret-file', `${dir}/secret`]), { code: 0, stdout: '/a\n' })
   t.truthy(zk.existsSync('/a'))
@@ -80,7 +83,7 @@ test('`import` and `member size` take the secret too', async (t) => {
   ]) {
     const run = (...more: string[]): ReturnType<typeof vivarium> =>
       vivarium([...words, '--dir', dir, ...more], '{"path":"/","data":"x"}\n')
-    t.regex((await run()).stderr, /have a secret: give it with --secret-file/)
+    t.regex((await run()).stderr, /have a secret: set VIVARIUM_SECRET, or pass --secret-file/)
     t.like(await run('--secret-file', `${dir}/secret`), { code: 0 })
   }
   t.is(zk.getDataSync('/a', { encoding: 'utf8' }).data, 'x')
@@ -163,7 +166,7 @@ test('member list shows the voters before their first change', async (t) => {
 
 test('top exits with 3 if no server answers', async (t) => {
   const server = `127.0.0.1:${await freePorts(1)}`
-  t.like(await vivarium(['top', '--connect', server, '--interval', '1']), { code: 3 })
+  t.like(await vivarium(['top', '--connect', server, '--interval', '1ms']), { code: 3 })
 })
 
 test.serial('a terminal gets no control characters, and a pipe gets the exact data', (t) => {

@@ -97,7 +97,7 @@ test('`restore` describes the backup and the new ensemble, and `recover` warns',
   t.like(JSON.parse(json.slice(0, -1)), { dir: `${root}/two`, voterIds: [1, 2] })
   t.regex(await run(writeBackup, { dir, id: '2' }), /^read from replica 2, which does not run$/m)
   t.regex(
-    await run(recoverMember, { dir, id: '1', lost: '2,3' }),
+    await run(recoverMember, { dir, id: '1', lost: '2,3', yes: true }),
     /^only voter 1\nnew cluster \S+\nnewest txn 0x\w+\nznodes \d+\ntokens above \d+\nformer files \S+\n\nWrites that only the lost members had are gone, [^]+ add it\.\n0$/,
   )
 })

@@ -18,6 +18,7 @@ import { Output } from '../../../lib/cli/output.js'
 import { dispatch } from '../../../lib/cli/resources/dispatch.js'
 import { QUEUE } from '../../../lib/cli/resources/queue.js'
 import { clientTls, memberTls } from '../../../lib/cli/serve/tls-flags.js'
+import { withTarget } from '../../../lib/cli/target.js'
 import { parseDuration } from '../../../lib/cli/times.js'
 import {
   directoryOf,
@@ -42,7 +43,7 @@ async function refuses(
 
 test('numbers, sizes and durations are accepted up to their limits', (t) => {
   const durations = {
-    '1': 1,
+    '1ms': 1,
     '500ms': 500,
     ' 30 S ': 30_000,
     '.25s': 250,
@@ -54,7 +55,7 @@ test('numbers, sizes and durations are accepted up to their limits', (t) => {
     '5 min': 300_000,
   }
   for (const [text, ms] of Object.entries(durations)) t.is(parseDuration('--t', text), ms)
-  t.is(parseDuration('--t', '1.5', 0, { bareUnit: 's' }), 1500)
+  t.is(parseDuration('--t', '0', 0), 0)
   const mebibytes = { '16777216': 16, '16384k': 16, ' 500 MB ': 500, '1.25GiB': 1280 }
   for (const [text, size] of Object.entries(mebibytes))
     t.is(parseMemory('--m', text), size * 2 ** 20)
@@ -72,27 +73,17 @@ test('numbers, sizes and durations are accepted up to their limits', (t) => {
 })
 
 test('a wrong value is refused with what was expected', async (t) => {
-  const [form, bare] = [
-    'a duration such as 500ms, 30s, 1.5m, 2h or 7d',
-    'a number without a unit means',
-  ]
+  const form = 'a duration with a unit, such as 500ms, 30s, 1.5m, 2h or 7d'
   const size = 'expected a size of at least 16M, as in 500M or 1.5G'
   const acl = 'expected SCHEME:ID:PERMS, where PERMS consists of letters from cdrwa'
   await refuses(t, [
-    ...['', '1.5', '-1s', '1sx', '1 mo', '1h30m'].map(
-      (text) =>
-        [() => parseDuration('--t', text), `--t ${text}: expected ${form}; ${bare} ms`] as const,
+    ...['', '3600', '1.5', 's', '-1s', '1sx', '1 mo', '1h30m'].map(
+      (text) => [() => parseDuration('--t', text), `--t ${text}: expected ${form}`] as const,
     ),
-    [() => parseDuration('--t', '0'), `--t 0: expected at least 1ms; ${bare} ms`],
-    [() => parseDuration('--t', '2073600001'), `--t 2073600001: expected at most 24d; ${bare} ms`],
-    [
-      () => parseDuration('--t', '2d', 1, { maxMs: 86_400_000 }),
-      `--t 2d: expected at most 1d; ${bare} ms`,
-    ],
-    [
-      () => parseDuration('--t', '2', 1, { maxMs: 1999, bareUnit: 's' }),
-      `--t 2: expected at most 1999ms; ${bare} seconds`,
-    ],
+    [() => parseDuration('--t', '0'), '--t 0: expected at least 1ms'],
+    [() => parseDuration('--t', '2073600001ms'), '--t 2073600001ms: expected at most 24d'],
+    [() => parseDuration('--t', '2d', 1, { maxMs: 86_400_000 }), '--t 2d: expected at most 1d'],
+    [() => parseDuration('--t', '2s', 1, { maxMs: 1999 }), '--t 2s: expected at most 1999ms'],
     ...['16777215', '-1G', '1Gx'].map(
       (text) => [() => parseMemory('--m', text), `--m ${text}: ${size}`] as const,
     ),
@@ -160,7 +151,7 @@ test('a command refuses wrong arguments before it reaches for any data', async (
     ],
     [
       creating({ acl: 'world:anyone:r,auth::w' }),
-      "an ACL with the scheme 'auth' needs --connect and --auth",
+      "an ACL with the scheme 'auth' needs --connect and VIVARIUM_AUTH",
     ],
     [
       () => rm({ dir, recursive: true, version: '0' }, ['/a'], output),
@@ -209,18 +200,20 @@ test('a command refuses wrong arguments before it reaches for any data', async (
     ],
     [() => restoreBackup({ dir, size: 'x' }, [dir], output), '--size x: expected a number'],
     [() => restoreBackup({ dir, voters: '1, x' }, [dir], output), '--voters x: expected a number'],
-    ...[{ connect: '' }, { auth: [''] }].map(
-      (flags) =>
-        [
-          () => routeOf({ dir, ...flags }),
-          '--dir excludes --connect and --auth: use either a directory or a server',
-        ] as const,
-    ),
+    [
+      () => withTarget({ dir, connect: '' }, output),
+      '--dir excludes --connect: use either a directory or servers',
+    ],
+    [() => withTarget({ dir: '' }, output), '--dir is empty: expected a directory'],
+    [
+      () => withTarget({ dir, auth: [''] }, output),
+      '--auth is for servers, and not for a directory: name them with --connect or VIVARIUM_CONNECT',
+    ],
     ...['secret-file', 'accept-secret-file', 'start-replica'].map(
       (name) => [() => routeOf({ [name]: 'x' }), `--${name} is for --dir only`] as const,
     ),
     [
-      () => routeOf({ auth: [':x'] }),
+      () => routeOf({ connect: 'a:1', auth: [':x'] }),
       '--auth has no scheme: expected SCHEME:AUTH, as in digest:user:password',
     ],
     [
@@ -293,12 +286,12 @@ test('a command joins listed members as they are set up, or says what it lacks',
   t.deepEqual(options({ isInsecure: true }, 4), { ...common, id: 4, observer: true })
   t.throws(() => options({ hasSecret: true }), {
     code: 'USAGE',
-    message: 'the members in d have a secret: give it with --secret-file',
+    message: 'the members in d have a secret: set VIVARIUM_SECRET, or pass --secret-file',
   })
   t.throws(() => options({ hasTls: true }), {
     code: 'USAGE',
     message:
-      'the members in d use TLS: give this machine’s files with --tls-cert, --tls-key and --tls-ca',
+      'the members in d use TLS: give this machine’s files with VIVARIUM_TLS, or with --tls-cert, --tls-key and --tls-ca',
   })
   t.throws(() => options({}), {
     code: 'INSECURE',

@@ -27,7 +27,7 @@ const RAISING = { raisesExisting: true }
 const may = (perms: string): { acl: string[] } => ({ acl: [`me::${perms}`] })
 const a = (fields: object = {}): object => ({ path: '/a', ...fields })
 const forbidden = (what: string): string =>
-  `1 NO_AUTH: f:1: this user may not ${what}: add --auth, or use --dir`
+  `1 NO_AUTH: f:1: this user may not ${what}: set VIVARIUM_AUTH, or use --dir`
 
 function allows(acl: readonly WireAcl[], perm: number): boolean {
   return acl.some(({ perms }) => (perms & perm) !== 0)
@@ -239,7 +239,7 @@ test('a kind that the target cannot give to a znode is a loss, and a missing TTL
 test('the first line that the target would refuse is named with the reason', async (t) => {
   const entry = '1 INVALID_ACL: f:1: the ACL entry'
   const parent = 'f:1: /a, the parent of /a/b, is'
-  const hidden = '1 NO_AUTH: f:1: /a exists and may not be read: add --auth, or use --dir'
+  const hidden = '1 NO_AUTH: f:1: /a exists and may not be read: set VIVARIUM_AUTH, or use --dir'
   const long = `x:${'i'.repeat(131_068)}:r`
   const size = (entries: number, length: number): string =>
     `1 INVALID_ACL: f:1: the ACL has ${entries} entries and ${length} characters; the limits are 128 entries and 8192 bytes`
@@ -258,7 +258,7 @@ test('the first line that the target would refuse is named with the reason', asy
       {},
       `${entry} "x:b:r" has an unknown scheme or an invalid id`,
     ],
-    [[a({ acl: ['auth:b:r'] })], { '/a': {} }, `${entry} "auth:b:r" needs --auth`],
+    [[a({ acl: ['auth:b:r'] })], { '/a': {} }, `${entry} "auth:b:r" needs VIVARIUM_AUTH`],
     [[a({ acl: Array.from({ length: 129 }, () => 'x::r') })], {}, size(129, 644)],
     [[a({ acl: [`x${long}`] })], {}, size(1, 131_073)],
     [[a({ acl: [long, 'x:b:r'] })], {}, size(2, 131_078)],

@@ -286,7 +286,7 @@ test.serial(
       [{ path: '/x', acl: many }, /129 entries/, dir],
       [{ path: `/${'n'.repeat(4094)}` }, /not be longer than 4096/],
       [{ path: '/mine/x' }, /is ephemeral/],
-      [{ path: '/x', acl: ['auth::r'] }, /needs --auth/],
+      [{ path: '/x', acl: ['auth::r'] }, /needs VIVARIUM_AUTH/],
       [{ path: '/x', data: 'x'.repeat(2 ** 20) }, /jute\.maxbuffer, or use --dir/],
       [{ path: '/hidden' }, /may not be read/],
       [{ path: '/read', data: 'y', acl: ['world:anyone:r'] }, /may not set the data/],

@@ -35,7 +35,7 @@ test('the command gets its token and each new lease, and its end releases the lo
   const { stage, servers, guard, begin } = scene(t)
   const start = stage.now
   const at = (ms: number): object => ({ mono: start + ms, wall: start + ms })
-  await begin({ wait: '0.5' })
+  await begin({ wait: '0.5s' })
   await stage.advance(5005)
   const env = { KEPT: '1', VIVARIUM_LOCK_TOKEN: '42' }
   t.deepEqual(guard.got, [
@@ -91,7 +91,7 @@ test('a waiter gives up after --wait, with --nonblock, and without its znode or 
   const taken = `LOCK_TAKEN: the lock /a is not free: ${FIRST} holds it`
   await begin({ nonblock: true })
   t.deepEqual(await stage.end(), [0, `1 ${taken}`])
-  await begin({ wait: '1.5', 'conflict-exit-code': '255' })
+  await begin({ wait: '1.5s', 'conflict-exit-code': '255' })
   t.deepEqual(await stage.end(), [1501, WAITS, `255 ${taken}`])
   await begin()
   servers.state = 'down'

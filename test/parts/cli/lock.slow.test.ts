@@ -130,7 +130,7 @@ test('a lock that is taken, a missing program and wrong arguments have their exi
     (await vivarium(['lock', ...at, ...args])).code
   await new Lock(zk, '/taken').acquire()
   t.is(await codeOf('-n', '/taken', '--', 'true'), 1)
-  t.is(await codeOf('-w', '0.1', '-E', '9', '/taken', '--', 'true'), 9)
+  t.is(await codeOf('-w', '0.1s', '-E', '9', '/taken', '--', 'true'), 9)
   t.is(zk.getChildrenSync('/taken').children.length, 1)
   t.is(await codeOf('/free', '--', '/no/such/program'), 127)
   t.is(await codeOf('/free', 'true', '-n'), 2)
@@ -238,7 +238,7 @@ const FAULTS: Readonly<Record<string, (pid: number, guard: number, of: Service) 
 for (const [fault, cause] of Object.entries(FAULTS)) {
   test(`the command ends before another process gets the lock if ${fault}`, async (t) => {
     const ours = await service(t)
-    const { child, guard, pids } = await stubborn(t, [...ours.at, '--session-timeout', '8000'])
+    const { child, guard, pids } = await stubborn(t, [...ours.at, '--session-timeout', '8000ms'])
     t.is(living(pids).length, 2)
     await cause(child.process.pid ?? NaN, guard, ours)
     await new Lock(ours.zk, '/jobs/a').acquire()

@@ -85,7 +85,10 @@ test.serial('a refused change by a directory says why, and changes nothing', asy
   const absent = await vivarium([...add, ...at(1)])
   t.is(absent.code, 1, absent.stderr)
   t.regex(absent.stderr, /NEW_CONFIG_NO_QUORUM/)
-  t.regex((await vivarium([...add, ...at(1).slice(0, 2)])).stderr, /give it with --secret-file/)
+  t.regex(
+    (await vivarium([...add, ...at(1).slice(0, 2)])).stderr,
+    /set VIVARIUM_SECRET, or pass --secret-file/,
+  )
   t.is((await vivarium([...add, ...at(1), '--auth', 'digest:a:b'])).code, 2)
   t.regex((await vivarium(['member', 'size', '3', ...at(1)])).stderr, /add and remove members/)
   t.deepEqual(zk.replica.status().voters, [1])

@@ -10,8 +10,8 @@ test('a command waits for the end of an election, but not longer than --timeout'
   const gateway = await gatewayOver(t, sessions)
   const connect = `127.0.0.1:1,127.0.0.1:${gateway.port}`
   sessions.isServing = false
-  await t.throwsAsync(openRemote({ connect, timeout: '200' }), { code: 'CONNECTION_LOSS' })
-  const opening = openRemote({ connect, timeout: '60000' })
+  await t.throwsAsync(openRemote({ connect, timeout: '200ms' }), { code: 'CONNECTION_LOSS' })
+  const opening = openRemote({ connect, timeout: '60000ms' })
   const before = gateway.refusals()['NOT_SERVING'] ?? 0
   await until(() => (gateway.refusals()['NOT_SERVING'] ?? 0) > before + 2)
   sessions.isServing = true
@@ -22,7 +22,7 @@ test('a command waits for the end of an election, but not longer than --timeout'
 })
 
 test('if no server listens, a command fails at once', async (t) => {
-  const opening = openRemote({ connect: '127.0.0.1:1', timeout: '60000' })
+  const opening = openRemote({ connect: '127.0.0.1:1', timeout: '60000ms' })
   await t.throwsAsync(opening, { code: 'CONNECTION_LOSS' })
 })
 
@@ -47,7 +47,7 @@ test.serial(
   'a command waits for the end of its session, but not longer than --timeout',
   async (t) => {
     const { port } = await scriptedServer(t, () => undefined, welcome(600_000))
-    const remote = await openRemote({ connect: `127.0.0.1:${port}`, timeout: '500' })
+    const remote = await openRemote({ connect: `127.0.0.1:${port}`, timeout: '500ms' })
     await remote.close()
     await t.throwsAsync(remote.client.request({ kind: 'whoAmI' }), { code: 'CONNECTION_LOSS' })
   },

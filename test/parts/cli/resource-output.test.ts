@@ -230,11 +230,7 @@ test('the actions on a store say what they did, or why not', async (t) => {
   )
   await prints('set k', {}, 'changed 1 key\n', '{"name":"x","key":"k","created":false}')
   await prints('set t', { ttl: '30d' }, 'created 1 key\n', '{"name":"x","key":"t","created":true}')
-  await prints(
-    'set t',
-    { ttl: '0' },
-    '2 USAGE: --ttl 0: expected at least 1ms; a number without a unit means ms',
-  )
+  await prints('set t', { ttl: '0' }, '2 USAGE: --ttl 0: expected at least 1ms')
   const store = await new Store(session, path).ready()
   t.is(Math.round(store.entry('t')!.ttl / 3_600_000), 720)
   await store.set('b', Buffer.of(255))

@@ -168,7 +168,8 @@ for (const flag of ['--dir', '--connect']) {
     t.regex((await run('settings flags')).stderr, /rounded/)
     t.regex((await run('set /settings/flags {on:true}')).stderr, /not JSON/)
     t.regex((await run('create /settings/more {')).stderr, /not JSON/)
-    t.like(await json('settings'), [{ name: 'flags', unreadable: 'BAD_DATA' }, { name: 'more' }])
+    await shared.zk.setData('/settings/flags', '{on:true}')
+    t.like(await json('settings'), [{ name: 'flags', unreadable: 'BAD_DATA' }])
     const file = Buffer.from('\uFEFF"saved"\r\n')
     t.like(await vivarium(['settings', 'flags', 'set', '-', ...place], file), { code: 0 })
     await eventually('the service has it', () => flags.value === 'saved')
@@ -270,7 +271,7 @@ test.serial('a command ends with code 3 if its server is gone', async (t) => {
     'waiting',
     ...place,
     '--timeout',
-    '15000',
+    '15000ms',
   ])
   await stop()
   t.like(await answer('y\n'), { code: 3 })

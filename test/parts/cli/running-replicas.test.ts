@@ -57,7 +57,6 @@ test('`status --dir` notes conflicts, silence and a leader elsewhere, and fails 
     t.deepEqual(await run({ dir: each }), [
       `3 CONNECTION_LOSS: no replica runs in ${each} (vivarium inspect reads the files of stopped ones)`,
     ])
-  t.deepEqual(await run({ connect: 'a:1' }), ['2 USAGE: --dir cannot be used with --connect'])
   replicas[2] = { role: 'looking', established: false, leader: undefined, pathConflict: 'why' }
   const [conflict, looking] = ['vivarium: member 2: why\n', '2 looking - - - - 20\n']
   t.deepEqual(await run(), [conflict, TITLES + looking, '1'])
@@ -149,13 +148,16 @@ test('the voters of instances are changed only by `revive`, which says what it h
       `1 RECONFIG_DISABLED: ${dir} belongs to an instance, and instances choose their voters by themselves`,
     ])
   const revive = (path: string, isJson = false): Promise<string[]> =>
-    stage.run((output) => reviveInstance({ dir: path }, output), isJson)
+    stage.run((output) => reviveInstance({ dir: path, yes: true }, output), isJson)
   t.deepEqual(await revive(`${dir}x`), [
     `2 USAGE: revive needs the directory of a running instance, but ${dir}x does not exist`,
   ])
   Object.assign(replicas, { 1: { refusal: 'a' }, 2: { refusal: 'b' } })
   t.deepEqual(await revive(dir), ['1 BAD_ARGUMENTS: nothing was changed: a; b'])
   replicas[2] = { refusal: null }
+  t.deepEqual(await stage.run((output) => reviveInstance({ dir }, output), true), [
+    `2 USAGE: this would make the instance in ${dir} the only voter, and give up the writes that only lost voters have: add --yes if you want that`,
+  ])
   t.deepEqual(await revive(dir, true), ['{"id":2}\n', '0'])
   t.deepEqual(await revive(dir), [
     'Replica 2 is the only voter. The other instances follow it, and get their votes by themselves.\nWrites that no survivor had received are lost.\n',
@@ -163,7 +165,7 @@ test('the voters of instances are changed only by `revive`, which says what it h
   ])
 })
 
-test('the secrets of the environment count only for an instance and with --start-replica', (t) => {
+test('the secrets of the environment count unless the members have none', (t) => {
   const { dir } = directory(t)
   Object.assign(process.env, { VIVARIUM_SECRET: 'new', VIVARIUM_ACCEPT_SECRET: 'old' })
   const listen = 'tcp://0.0.0.0:7'
@@ -178,7 +180,7 @@ test('the secrets of the environment count only for an instance and with --start
   t.deepEqual(options('shared', undefined, starting, 3), { ...shared, ...secrets })
   t.deepEqual(options('shared', { hasSecret: true }, starting, 3), { ...shared, ...secrets })
   t.deepEqual(options('shared', { hasSecret: false }, starting, 3), { ...shared, ...none })
-  t.throws(() => options('shared', { hasSecret: true }, {}, 3), { message: /have a secret/ })
+  t.deepEqual(options('shared', { hasSecret: true }, {}, 3), { ...shared, ...secrets })
   const instance = { listen, advertise: '[::1]:7', name: 'shop', founders: 0, insecure: false }
   t.deepEqual(options('instance', { hasSecret: true, isInsecure: false }, {}), {
     ...instance,
@@ -192,6 +194,11 @@ test('the secrets of the environment count only for an instance and with --start
     discover: 'all:7',
     tls: { cert: 'c', key: 'k', ca: 'a' },
   })
+  for (const name of ['ca.crt', 'tls.crt', 'tls.key']) fs.writeFileSync(join(dir, name), '')
+  process.env['VIVARIUM_TLS'] = dir
+  t.like(options('instance', { hasTls: true }, {}), { tls: { key: join(dir, 'tls.key') } })
+  t.like(options('instance', { hasSecret: true, hasTls: false }, {}), { tls: undefined })
+  delete process.env['VIVARIUM_SECRET']
   fs.writeFileSync(join(dir, 'secret'), 'x')
   t.throws(() => options('shared', {}, { 'accept-secret-file': join(dir, 'secret') }, 3), {
     message: '--accept-secret-file needs --secret-file',

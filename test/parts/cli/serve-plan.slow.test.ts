@@ -102,7 +102,7 @@ test('an option supplies a key that zoo.cfg lacks', (t) => {
   t.like(addressed.gateway, { host: '::', port: 7 })
   const guarded = plan(t, `${ALONE}enforce.auth.enabled=true`, { 'require-auth': 'digest' })
   t.deepEqual(guarded.gateway.requiredAuth, ['digest'])
-  const patient = plan(t, `${ALONE}minSessionTimeout=90000`, { 'session-timeout': '90000-99000' })
+  const patient = plan(t, `${ALONE}minSessionTimeout=90000`, { 'session-timeout': '90s-99s' })
   t.is(patient.gateway.maxSessionTimeout, 99_000)
   const members = { id: '1', listen: 'tcp://a:1', peers: '1=tcp://a:1;3' }
   t.like(plan(t, ALONE, members).join, { id: 1, size: undefined, peers: { 1: 'tcp://a:1' } })
@@ -177,7 +177,7 @@ test('the election timeout comes from its flag or its key, which the note on syn
     t.is(plan(t, key(ms)).join.electionTimeout, ms)
     t.is(planFromFlags({ ...flag(`${ms / 1000}s`), dir: '/nowhere' }).join.electionTimeout, ms)
   }
-  const both = plan(t, `${key(2000)}syncLimit=5`, flag('1500'))
+  const both = plan(t, `${key(2000)}syncLimit=5`, flag('1.5s'))
   t.is(both.join.electionTimeout, 1500)
   t.regex(both.notes[0] ?? '', /^line 3: .* is ignored: --election-timeout overrides it$/)
   t.regex(both.notes[1] ?? '', /^line 4: syncLimit is ignored: vivarium\.electionTimeout/)
@@ -186,8 +186,8 @@ test('the election timeout comes from its flag or its key, which the note on syn
     [60_001, 'most 60000'],
   ] as const) {
     t.throws(() => plan(t, key(ms)), { message: new RegExp(`Timeout=${ms}: .* at ${limit}`) })
-    t.throws(() => plan(t, ALONE, flag(`${ms}`)), {
-      message: new RegExp(`timeout ${ms}: .* at ${limit}ms`),
+    t.throws(() => plan(t, ALONE, flag(`${ms}ms`)), {
+      message: new RegExp(`timeout ${ms}ms: .* at ${limit}ms`),
     })
   }
 })
@@ -245,5 +245,8 @@ test('a client refuses a certificate without its key, or without an authority', 
       '--tls-cert needs --tls-ca, the authority of the server’s certificate',
     ],
   ] as const)
-    t.throws(() => targetsOf(Object.fromEntries(names.map((name) => [name, pem]))), { message })
+    t.throws(
+      () => targetsOf({ connect: 'a:1', ...Object.fromEntries(names.map((name) => [name, pem])) }),
+      { message },
+    )
 })

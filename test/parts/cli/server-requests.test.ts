@@ -70,7 +70,7 @@ test('`create` asks for the kind of znode that its flags name', async (t) => {
     [{ container: true }, { kind: 'createContainer', flags: 4 }],
     [{ ttl: '30d' }, { kind: 'createTTL', flags: 5, ttl: 30 * 86_400_000 }],
     [
-      { ttl: '1', sequential: true },
+      { ttl: '1ms', sequential: true },
       { kind: 'createTTL', flags: 6, ttl: 1 },
     ],
   ] as const) {
@@ -102,27 +102,39 @@ test('`create --parents` and `rm -r` accept what another client has done meanwhi
   ] as const) {
     servers.answer = ({ kind, path }) =>
       kind === 'delete' && path === '/a/0' ? refusal : path === '/a' ? { children } : {}
-    t.regex((await stage.run(at(rm, { recursive: true }, '/a'), true)).join(), printed)
+    t.regex((await stage.run(at(rm, { recursive: true, yes: true }, '/a'), true)).join(), printed)
   }
   t.deepEqual(await stage.run(at(rm, {}, '/a'), true), ['{"path":"/a","deleted":1}\n', '0'])
 })
 
-test('data that is no JSON gets a warning only where settings are read from it', async (t) => {
+test('`rm -r` deletes nothing without a confirmation', async (t) => {
   const stage = new Stage(t)
-  new Servers(t)
-  const warning =
-    'vivarium: the data of /settings/a is stored, but it is not JSON. A process that loads it as settings will fail at its start. vivarium settings NAME set stores only JSON\n'
-  for (const [chroot, path, data, notes] of [
-    ['/app', '/settings/a', 'x', [warning]],
-    ['/settings', '/a', 'x', [warning]],
-    ['', '/settings/a', 'null', []],
-    ['', '/settings/a', '', []],
-    ['', '/settings/a/b', 'x', []],
-    ['', '/b/settings/a', 'x', []],
+  const servers = new Servers(t, ({ path }) => (path === '/a' ? { children: ['b'] } : {}))
+  t.deepEqual(await stage.run(at(rm, { recursive: true }, '/a'), true), [
+    '2 USAGE: this would delete all of "/a" (now 2 znodes) for good: add --yes if you want that',
+  ])
+  t.false(servers.requests.some(({ kind }) => kind === 'delete'))
+})
+
+test('data that is not JSON is refused only where settings are read from it', async (t) => {
+  const stage = new Stage(t)
+  const servers = new Servers(t)
+  const refusal = `2 USAGE: /settings/a holds settings, but the data is not JSON, so nothing was stored. A shell needs quotes around JSON, as in '{"on":true}' or '"text"'`
+  for (const [chroot, path] of [
+    ['/app', '/settings/a'],
+    ['/settings', '/a'],
+  ] as const)
+    for (const command of [set, create])
+      t.deepEqual(await stage.run(at(command, { connect: `a:1${chroot}` }, path, 'x')), [refusal])
+  t.false(servers.requests.some(({ kind }) => kind === 'setData' || kind === 'create2'))
+  for (const [path, data] of [
+    ['/settings/a', 'null'],
+    ['/settings/a', ''],
+    ['/settings/a/b', 'x'],
+    ['/b/settings/a', 'x'],
   ] as const) {
-    const flags = { connect: `a:1${chroot}` }
-    t.deepEqual(await stage.run(at(set, flags, path, data)), [...notes, '0'])
-    t.deepEqual(await stage.run(at(create, flags, path, data)), [`${path}\n`, ...notes, '0'])
+    t.deepEqual(await stage.run(at(set, {}, path, data)), ['0'])
+    t.deepEqual(await stage.run(at(create, {}, path, data)), [`${path}\n`, '0'])
   }
   t.deepEqual(await stage.run(at(create, {}, '/settings/a')), ['/settings/a\n', '0'])
 })

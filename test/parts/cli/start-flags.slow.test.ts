@@ -79,19 +79,19 @@ test('each flag of `start` reaches the workers, and has the default of the help'
     workers: '7',
     dir: 'd',
     'wait-ready': true,
-    'drain-timeout': '2',
+    'drain-timeout': '2ms',
     'hang-timeout': '1s',
     'max-memory': '1G',
     'min-uptime': '0',
     'max-restart-delay': '0',
-    'ready-timeout': '1',
+    'ready-timeout': '1ms',
     'stop-timeout': '0',
   }
   const { program, ...given } = await settingsOf(flags, `${root}/app.js`)
   t.like(given, { workers: 7, waitsForReady: true, drainMs: 2, hangMs: 1000, readyMs: 1 })
   t.like(program, { uptimeMsMin: 0, restartDelayMsMax: 0, memoryBytesMax: 2 ** 30, stopMs: 0 })
   t.deepEqual([program.isRelative, program.readEnvFile?.()], [false, { VIVARIUM_DIR: `${root}/d` }])
-  t.regex(JSON.stringify(await settingsOf({ 'hang-timeout': '999' }, 'app')), /at least 1000ms/)
+  t.regex(JSON.stringify(await settingsOf({ 'hang-timeout': '999ms' }, 'app')), /at least 1000ms/)
   t.regex(JSON.stringify(await settingsOf({ workers: '0' }, 'app')), /2 USAGE: --workers 0: /)
 })
 

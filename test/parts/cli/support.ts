@@ -15,7 +15,7 @@ const HANG_MS = 60_000
  * Options for commands that use a server. With this timeout, a busy machine or an election does not
  * matter.
  */
-export const LONG_TIMEOUT: readonly string[] = ['--timeout', '45000']
+export const LONG_TIMEOUT: readonly string[] = ['--timeout', '45000ms']
 
 const idle: ChildProcess[] = []
 

@@ -171,7 +171,7 @@ test('an answer may have 16 MiB, and a server that stays silent is given up', as
 
 test('`top` fails at its start if no answer is that of a server', async (t) => {
   const server = await answering(t, (socket) => socket.end('HTTP/1.1 400'))
-  const flags = { connect: `${server},${server}`, timeout, interval: '1' }
+  const flags = { connect: `${server},${server}`, timeout, interval: '1ms' }
   await t.throwsAsync(
     written(true, () => top(flags, new Output(false))),
     { code: 'CONNECTION_LOSS', message: `no member answers: ${server}, ${server}` },
@@ -191,7 +191,7 @@ test('`top` prints once with --once, with --json and into a pipe', async (t) => 
       throw new Error('it refreshes')
     }
     const [stdout, , code] = await written(isTTY, () =>
-      top({ connect, timeout, interval: '1', once: isOnce }, output),
+      top({ connect, timeout, interval: '1ms', once: isOnce }, output),
     )
     t.is(code, 0)
     return stdout.replaceAll(/ +/g, ' ')

@@ -120,7 +120,7 @@ test('a zoo.cfg with PEM stores serves clients with TLS beside those without', a
   const own = flags(authority.issue('store-client', 'DNS:client'))
   t.is((await vivarium(['create', '/a', 'secure', ...secure, ...own])).code, 0)
   t.is((await vivarium(['get', '/a', '--connect', address])).stdout, 'secure\n')
-  t.is((await vivarium(['get', '/a', ...secure, '--timeout', '1000'])).code, 3)
+  t.is((await vivarium(['get', '/a', ...secure, '--timeout', '1000ms'])).code, 3)
 })
 
 test('members link by the PEM stores of their zoo.cfg, without a secret', async (t) => {

@@ -25,6 +25,6 @@ test.serial('`top` does not leak an abort listener on each refresh', async (t) =
     const signal = adding.mock.calls.at(-1)?.this as AbortSignal
     if (counts.push(getEventListeners(signal, 'abort').length) === 3) throw new Error('enough')
   }
-  await t.throwsAsync(top({ dir, interval: '1' }, output), { message: 'enough' })
+  await t.throwsAsync(top({ dir, interval: '1ms' }, output), { message: 'enough' })
   t.deepEqual(counts, [0, 0, 0])
 })

@@ -14,9 +14,9 @@ import { Remote } from '../../system/remote.js'
 import { codeOf, eventually, temporaryDirectory } from '../../support.js'
 import { serve, startServer, vivarium } from './support.js'
 
-const SHORT = ['--timeout', '300']
+const SHORT = ['--timeout', '300ms']
 /** Long enough for the note. */
-const NOTED = ['--timeout', '3000']
+const NOTED = ['--timeout', '3000ms']
 
 test('commands name the process of a replica that stands still, and end', async (t) => {
   const dir = temporaryDirectory(t)

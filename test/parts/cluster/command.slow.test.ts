@@ -58,7 +58,7 @@ test.serial(
   async (t) => {
     const { data, port, release, start, run } = await site(t)
     release('a')
-    await start('--dir', data, '--min-uptime', '5000')
+    await start('--dir', data, '--min-uptime', '5000ms')
     const pid = await request(port, '/pid')
     release('b', service('b', "setTimeout(() => { throw new Error('no \\x1b[2Jdatabase') }, 700)"))
     const { code, stderr } = await run('reload')
@@ -120,7 +120,7 @@ test.serial(
     t.is((await run('scale', '1')).code, 0)
     t.is(fs.statSync(socket).mode & 0o777, 0o660)
     await primary.kill()
-    t.is((await vivarium(['reload', '--dir', data, '--timeout', '1'])).code, 3)
+    t.is((await vivarium(['reload', '--dir', data, '--timeout', '1ms'])).code, 3)
   },
 )
 
@@ -162,7 +162,7 @@ test.serial('the workers stop when the shell of an npm script has died', async (
 test.serial('the first start fails with the error of a program that cannot serve', async (t) => {
   const { data, release, start } = await site(t)
   release('a', "await (await import('vivarium')).open(); throw new Error('no port')")
-  const { code, stderr } = await (await start('--dir', data, '--min-uptime', '60000')).end()
+  const { code, stderr } = await (await start('--dir', data, '--min-uptime', '60000ms')).end()
   t.is(code, 1)
   t.regex(stderr, /WORKER_FAILED: worker 1 has died 3 times.*\nError: no port/)
 })

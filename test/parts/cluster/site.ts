@@ -64,7 +64,7 @@ export async function site(t: ExecutionContext): Promise<Site> {
   }
 
   async function start(...flags: string[]): Promise<Child> {
-    const defaults = ['--workers', '1', '--min-uptime', '0', '--stop-timeout', String(HANG_MS)]
+    const defaults = ['--workers', '1', '--min-uptime', '0', '--stop-timeout', `${HANG_MS}ms`]
     const args = ['start', 'service.mjs', ...defaults, ...flags]
     const command = join(current, 'node_modules/vivarium/dist/module/cli.js')
     const primary = Child.start(t, command, args, { cwd: current, env })
@@ -77,7 +77,7 @@ export async function site(t: ExecutionContext): Promise<Site> {
 
   const answers = () =>
     eventually('an answer', () => request(port).then(Boolean, () => false), HANG_MS)
-  const run = (...args: string[]) => vivarium([...args, '--dir', data, '--timeout', '60000'])
+  const run = (...args: string[]) => vivarium([...args, '--dir', data, '--timeout', '60000ms'])
   const releaseJob = () => fs.writeFileSync(env.RELEASE_JOB, '')
   return { root, current, data, port, env, release, start, answers, run, releaseJob }
 }

@@ -47,7 +47,7 @@ test('after the loss of a majority, revive succeeds in one survivor, and the oth
   await voter.create('/kept', '')
   const probes = await probesOf(t, observer)
   t.is(await probes(), '200 200')
-  const revive = (name: string) => vivarium(['revive', '--dir', pathOf(service.root, name)])
+  const revive = (name: string) => vivarium(['revive', '-y', '--dir', pathOf(service.root, name)])
   t.like(await revive('a'), {
     code: 1,
     stderr: 'vivarium: BAD_ARGUMENTS: nothing was changed: the ensemble has a leader\n',
@@ -121,7 +121,17 @@ test('commands read, write and back up by the directory of an instance, and a re
     /^2 /,
   )
   t.regex(
-    await run('recover', '--dir', at('a'), '--id', `${id}`, '--lost', '2', '--after-token=none'),
+    await run(
+      'recover',
+      '-y',
+      '--dir',
+      at('a'),
+      '--id',
+      `${id}`,
+      '--lost',
+      '2',
+      '--after-token=none',
+    ),
     /vivarium revive/,
   )
   t.regex(await run('restore', '--dir', at('b'), '--after-token=none', at('backup')), /^0 /)

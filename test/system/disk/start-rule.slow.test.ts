@@ -67,10 +67,9 @@ function copyOf(t: ExecutionContext, from: string, names: readonly string[]): st
 async function recoverAsTold(t: ExecutionContext, dir: string, message: RegExp): Promise<void> {
   const error = await t.throwsAsync(hasOrder({ dir }), { code: 'DAMAGED', message })
   t.regex(error.message, /vivarium recover --dir \S+ --id 2 --lost 1 --after-token N`/)
-  t.like(
-    await vivarium(['recover', '--dir', dir, '--id', '2', '--lost', '1', '--after-token', 'none']),
-    { code: 0 },
-  )
+  const recovering = ['recover', '--dir', dir, '--id', '2', '--lost', '1', '--after-token=none']
+  t.regex((await vivarium(recovering)).stderr, /this would make a new ensemble .* add --yes/)
+  t.like(await vivarium([...recovering, '--yes']), { code: 0 })
   t.true(await hasOrder({ dir }))
 }
 

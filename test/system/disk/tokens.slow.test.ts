@@ -84,7 +84,7 @@ test('both commands begin after the token that they are given, and refuse one th
   t.true((await tokenIn(other)) > seen)
   const survivor = ['--dir', dir, '--id', '2', '--lost', '1', '--json']
   const hex = `0X${seen.toString(16).toUpperCase()}`
-  const { stdout } = await vivarium(['recover', ...survivor, '--after-token', hex])
+  const { stdout } = await vivarium(['recover', '-y', ...survivor, '--after-token', hex])
   const [{ tokensAbove }] = jsonOf(stdout) as [{ tokensAbove: number }]
   t.true(seen < tokensAbove && tokensAbove < (await tokenIn(dir)))
 })

@@ -89,7 +89,7 @@ export class VivariumEnsemble {
   #start(index: number): void {
     const port = this.ports[index] ?? 0
     const flags = ['--dir', this.#directory, '--size', `${this.ports.length}`]
-    flags.push('--client-port', `${port}`, '--session-timeout', '1000-600000')
+    flags.push('--client-port', `${port}`, '--session-timeout', '1s-10m')
     flags.push('--four-letter-words', '*', '--super-digest', SUPER_DIGEST)
     this.#processes[index] = new ServeProcess(['serve', ...flags], port)
   }

@@ -156,7 +156,7 @@ async function command(...args: string[]): Promise<string> {
   // On a busy machine, a command may need longer to load the state. Its error must say so.
   if (!args.includes('--timeout') && (await stderr).includes('needs a longer --timeout')) {
     note(`waits: ${(await stderr).trim()}`)
-    return command(...args, '--timeout', `${PHASE_MS_MAX}`)
+    return command(...args, '--timeout', `${PHASE_MS_MAX}ms`)
   }
   assert(code === 0, `vivarium ${args[0]} has exited with ${code ?? signal}: ${await stderr}`)
   return stdout

@@ -47,7 +47,7 @@ const flags = [
   '--workers',
   values.workers,
   '--ready-timeout',
-  '300000',
+  '300000ms',
   '--',
   values['znode-bytes'],
 ]
