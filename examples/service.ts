@@ -1,6 +1,7 @@
 /**
  * A service of three processes, as an application would write it: one of them at a time does a job,
- * and all of them follow one configuration. Start each in a terminal of its own:
+ * and all of them follow one configuration. Start each in a terminal of its own, all with the same
+ * `VIVARIUM_SECRET` (make one with `openssl rand -hex 32`):
  *
  *     node dist/examples/service.js 1
  *     node dist/examples/service.js 2
@@ -43,6 +44,7 @@ async function serve(): Promise<void> {
     id,
     listen: address(id),
     peers,
+    secret: process.env['VIVARIUM_SECRET'],
     resume: true,
     signal,
   })

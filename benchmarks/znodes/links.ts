@@ -23,7 +23,14 @@ async function startEnsemble(dir: string, authority?: Authority): Promise<Member
   const peers = Object.fromEntries(IDS.map((id) => [id, addressOf(id)]))
   const tls = authority && { ...authority.issue('member', 'IP:127.0.0.1'), ca: authority.ca }
   const members = IDS.map((id) => {
-    return new Member({ dir: join(dir, String(id)), id, listen: addressOf(id), peers, tls })
+    return new Member({
+      dir: join(dir, String(id)),
+      id,
+      listen: addressOf(id),
+      peers,
+      tls,
+      insecure: tls === undefined,
+    })
   })
   await Promise.all(members.map((member) => member.joined()))
   return members

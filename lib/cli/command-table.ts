@@ -105,12 +105,11 @@ const SERVE: OptionTable = {
   'tls-crl': { value: 'FILE', help: 'list of revoked certificates' },
   'tls-client-auth': { value: 'need|none', help: 'whether clients must show certificates (need)' },
   'tls-allow-plain': { help: 'also accept members and clients without TLS' },
-  'secret-file': { value: 'FILE', help: 'file with the secret that members prove to each other' },
+  'secret-file': { value: 'FILE', help: 'file with the secret that protects the members’ links' },
   'accept-secret-file': { value: 'FILE', help: 'file with a second secret, while it changes' },
   timeout: { value: 'TIME', help: 'longest wait for the other members at the start (no limit)' },
-  'strict-addresses': { help: 'refuse to give a running member another address than its own' },
   observer: { help: 'follow without a vote; --peers then names the voters only' },
-  insecure: { help: 'on a network, need no secret of members and no login of clients' },
+  insecure: { help: 'need no secret of members, and no login of remote clients' },
   ...JSON_OPTION,
 }
 

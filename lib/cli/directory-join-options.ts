@@ -34,9 +34,9 @@ export function joinOptionsFor(
   const { ensemble, access } = statuses[0] ?? {}
   // The members tell whether they have a secret, unless they are stopped.
   const variables = new Variables(access?.hasSecret === false ? {} : process.env)
-  const { secret = variables.secret() } = readSecret(flagValue(flags, 'secret-file'))
+  const secret = readSecret(flagValue(flags, 'secret-file')) ?? variables.secret()
   const acceptSecret =
-    readSecret(flagValue(flags, 'accept-secret-file')).secret ??
+    readSecret(flagValue(flags, 'accept-secret-file')) ??
     variables.acceptSecret(secret !== undefined)
   if (access?.hasSecret === true && secret === undefined) {
     throw usageFailure(
@@ -64,10 +64,6 @@ export function joinOptionsFor(
     throw usageFailure(
       `the members in ${dir} use TLS: give this machine’s files with VIVARIUM_TLS, or with --tls-cert, --tls-key and --tls-ca`,
     )
-  }
-  if (isTcp && !access.hasTls && !access.hasSecret && !access.isInsecure) {
-    const message = `the members in ${dir} have no secret and no TLS, so they accept no further process over TCP: use --connect, at a gateway`
-    throw new Failure(EXIT.refused, 'INSECURE', message)
   }
   if (ensemble.kind === 'instance') {
     const { address, commonHost, service: name } = ensemble

@@ -32,8 +32,7 @@ export const DEFAULT_DIR = './data'
  *   `VIVARIUM_VOTERS` for `size`, and `VIVARIUM_FOUNDERS`, `VIVARIUM_LISTEN`, `VIVARIUM_ADVERTISE`,
  *   `VIVARIUM_NAME` and `VIVARIUM_ZONE`.
  * - A fixed list of machines: `id` (`VIVARIUM_ID`), `peers` (`VIVARIUM_PEERS`, as JSON) and
- *   `listen` (`VIVARIUM_LISTEN`, by default the member's address in `peers`). `strictAddresses` is
- *   then `true` by default.
+ *   `listen` (`VIVARIUM_LISTEN`, by default the member's address in `peers`).
  * - A client of servers: `connect` (`VIVARIUM_CONNECT`).
  * - Security: `secret` (`VIVARIUM_SECRET`), `acceptSecret` (`VIVARIUM_ACCEPT_SECRET`), `auth`
  *   (`VIVARIUM_AUTH`, as `user:password`) and `tls` (`VIVARIUM_TLS`, a directory with `ca.crt`,
@@ -241,8 +240,7 @@ export function replicaOptionsOf(options: Partial<JoinOptions>, variables: Varia
     throw badArguments(
       `${source('id')} is ${describe(id)}, but ${source('peers')} has no such member`,
     )
-  const { strictAddresses = true } = options
-  return { ...common, id, peers, listen: address, strictAddresses }
+  return { ...common, id, peers, listen: address }
 }
 
 function instanceOptionsOf(options: JoinOptions, variables: Variables): JoinOptions {

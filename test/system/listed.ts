@@ -4,7 +4,7 @@ import type { JoinOptions } from '../../lib/app/join/join-options.js'
 import { HAS_UNIX_SOCKETS } from '../../lib/shell/platform/system.js'
 import { freePorts } from '../support.js'
 
-/** Over TCP, a member that `peers` does not list needs a secret. */
+/** Over TCP, members need a secret. */
 export const SECRET: string | undefined = HAS_UNIX_SOCKETS ? undefined : 'a secret of the test'
 
 const FIRST_PORT = HAS_UNIX_SOCKETS ? 0 : await freePorts(100)
@@ -25,5 +25,5 @@ export function addressIn(dir: string, id: number): string {
 export function listed(dir: string, id: number): JoinOptions {
   const address = (member: number): string => addressIn(dir, member)
   const peers = { 1: address(1), 2: address(2), 3: address(3) }
-  return { dir: join(dir, String(id)), id, listen: address(id), peers }
+  return { dir: join(dir, String(id)), id, listen: address(id), peers, secret: SECRET }
 }

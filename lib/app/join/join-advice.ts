@@ -32,7 +32,7 @@ export function adviceFor(reported: ReplicaStatus, ensemble: GivenEnsemble, dir:
     if (id === ensemble.id) return ''
     return (
       `. Another process of this directory is replica ${ensemble.id}. This process joins when the other process ends, or earlier as an observer: ` +
-      'over TCP this needs a secret or TLS, and ports from 49152 on that the other members can reach'
+      'over TCP this needs ports from 49152 on that the other members can reach'
     )
   }
   const names = databasesIn(dir)

@@ -2,6 +2,7 @@
 import { badArguments } from '../api/arguments.js'
 import { decodeUserText, trimLines } from '../api/user-text.js'
 
+const SECRET_BYTES_MIN = 16
 /** Three Latin letters in UTF-16. Random bytes hardly ever have this pattern. */
 const UTF16 = /(?:[^\0]\0){3}/
 
@@ -10,7 +11,7 @@ const UTF16 = /(?:[^\0]\0){3}/
  * several lines is the same with CRLF. Other bytes stay as they are.
  *
  * @param name Names the secret in a message.
- * @throws TypeError BAD_ARGUMENTS if the secret is blank, or is text in UTF-16.
+ * @throws TypeError BAD_ARGUMENTS if the secret is too short, or is text in UTF-16.
  */
 export function normalizeSecret(name: string, bytes: Uint8Array): Uint8Array {
   if (UTF16.test(Buffer.from(bytes).toString('latin1')))
@@ -18,7 +19,10 @@ export function normalizeSecret(name: string, bytes: Uint8Array): Uint8Array {
   const text = decodeUserText(bytes)
   const secret = text === undefined ? bytes : new TextEncoder().encode(trimLines(text))
   if (secret.length === 0) throw badArguments(`${name} is empty`)
-  return secret
+  if (secret.length >= SECRET_BYTES_MIN) return secret
+  throw badArguments(
+    `${name} must have at least ${SECRET_BYTES_MIN} bytes, but has ${secret.length}: make one with "openssl rand -hex 32"`,
+  )
 }
 
 /**

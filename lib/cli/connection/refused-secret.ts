@@ -1,6 +1,6 @@
 /**
- * Detects that a command with `--dir` has the wrong secret for the ensemble. A member closes such a
- * connection without giving a reason, but counts it in its status. So this file polls that counter
+ * Detects that a command with `--dir` has the wrong secret for the ensemble. A member counts each
+ * such connection in its status, over TCP and over Unix sockets. So this file polls that counter
  * of the directory's running replicas while the command tries to join.
  */
 import { promises as timers } from 'node:timers'

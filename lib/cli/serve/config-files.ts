@@ -10,13 +10,9 @@ import { reasonOf } from '../../core/base/kind.js'
 import { failureOf, usageFailure } from '../failure.js'
 import { HAS_FILE_MODES } from '../../shell/platform/system.js'
 import { parseLoginFile } from './login-file.js'
+import { isPublicFile } from './public-file.js'
 
 const FILE_MIB_MAX = 4
-
-export interface Secret {
-  readonly secret: Uint8Array | undefined
-  readonly notes: readonly string[]
-}
 
 /** @throws Failure if the file cannot be read, is too large, or is not text. */
 export function readText(path: string): string {
@@ -26,10 +22,14 @@ export function readText(path: string): string {
 }
 
 /** Reads the secret that the members of an ensemble share. It may be text or random bytes. */
-export function readSecret(path: string | undefined): Secret {
-  if (path === undefined) return { secret: undefined, notes: [] }
-  const secret = normalizeSecret(`the secret in ${path}`, readBytes(path))
-  return { secret, notes: notesOnAccess(path) }
+export function readSecret(path: string | undefined): Uint8Array | undefined {
+  if (path === undefined) return undefined
+  const bytes = readBytes(path)
+  if (isPublicFile(path))
+    throw usageFailure(
+      `every user of this machine can read the secret in ${path}: run chmod o-r on it`,
+    )
+  return normalizeSecret(`the secret in ${path}`, bytes)
 }
 
 /** Reads the token from a file, without the blanks and line breaks around it. */

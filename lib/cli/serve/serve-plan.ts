@@ -64,7 +64,6 @@ export interface ServeFlags extends TlsFlags {
   readonly 'election-timeout'?: string | undefined
   readonly 'session-timeout'?: string | undefined
   readonly 'four-letter-words'?: string | undefined
-  readonly 'strict-addresses'?: boolean | undefined
   readonly 'max-state-mib'?: string | undefined
   readonly 'super-digest'?: string | undefined
   readonly 'login-file'?: string | undefined
@@ -76,7 +75,7 @@ export interface ServeFlags extends TlsFlags {
 
 /** @throws Failure if an option is missing or invalid, or names a file that cannot be used. */
 export function planFromFlags(flags: ServeFlags & { readonly dir: string }): ServePlan {
-  const { notes, ...secrets } = secretsOf(flags)
+  const secrets = secretsOf(flags)
   const { servers, ...members } = membersFromFlags(flags)
   const logins = readLogins(flags['login-file'], 'Server')
   const tls = clientTls(flags)
@@ -89,7 +88,7 @@ export function planFromFlags(flags: ServeFlags & { readonly dir: string }): Ser
       tls: flags.peers === undefined ? undefined : memberTls(flags),
       insecure: flags.insecure,
       electionTimeout: electionTimeoutOf(flags),
-      ...leaderRulesOf(flags),
+      ...stateLimitOf(flags),
     },
     gateway: {
       port: 2181,
@@ -102,7 +101,7 @@ export function planFromFlags(flags: ServeFlags & { readonly dir: string }): Ser
       servers,
     },
     admin: administration.admin,
-    notes: [...notes, ...logins.notes, ...administration.notes],
+    notes: [...logins.notes, ...administration.notes],
   }
 }
 
@@ -135,7 +134,7 @@ export function planFromZooCfg(
 function planOf(config: ZooCfg, flags: ServeFlags): ServePlan {
   checkExclusions(config, flags)
   const own = config.servers.length <= 1 ? config.servers[0] : ownServer(config, flags.id)
-  const { notes, ...secrets } = secretsOf(flags, config.secretFile)
+  const secrets = secretsOf(flags, config.secretFile)
   const { dataDir: dir } = config
   const { insecure } = flags
   const { servers, ...members } =
@@ -166,7 +165,7 @@ function planOf(config: ZooCfg, flags: ServeFlags): ServePlan {
       tls: membersTls,
       insecure,
       electionTimeout: electionTimeoutOf(flags) ?? config.electionTimeout,
-      ...leaderRulesOf(flags),
+      ...stateLimitOf(flags),
     },
     gateway,
     secureGateway,
@@ -177,7 +176,6 @@ function planOf(config: ZooCfg, flags: ServeFlags): ServePlan {
     admin: administration.admin,
     notes: [
       ...config.warnings,
-      ...notes,
       ...logins.notes,
       ...administration.notes,
       ...notesOn(config, gateway),
@@ -189,12 +187,12 @@ function planOf(config: ZooCfg, flags: ServeFlags): ServePlan {
 function secretsOf(
   flags: ServeFlags,
   secretFile?: string,
-): Pick<ServePlan['join'], 'secret' | 'acceptSecret'> & Pick<ServePlan, 'notes'> {
-  const { secret, notes } = readSecret(flags['secret-file'] ?? secretFile)
-  const second = readSecret(flags['accept-secret-file'])
-  if (second.secret === undefined) return { secret, notes }
+): Pick<ServePlan['join'], 'secret' | 'acceptSecret'> {
+  const secret = readSecret(flags['secret-file'] ?? secretFile)
+  const acceptSecret = readSecret(flags['accept-secret-file'])
+  if (acceptSecret === undefined) return { secret }
   if (secret === undefined) throw usageFailure('--accept-secret-file needs --secret-file')
-  return { secret, acceptSecret: second.secret, notes: [...notes, ...second.notes] }
+  return { secret, acceptSecret }
 }
 
 /**
@@ -377,15 +375,8 @@ function gatewayFlags(flags: ServeFlags): GatewayOptions {
   }
 }
 
-/**
- * Returns the options for `--max-state-mib` and `--strict-addresses`, which the leader enforces.
- */
-function leaderRulesOf(flags: ServeFlags): Pick<JoinOptions, 'maxStateBytes' | 'strictAddresses'> {
-  const { 'max-state-mib': mib, 'strict-addresses': strictAddresses } = flags
-  return {
-    ...(mib === undefined ? {} : { maxStateBytes: parseInteger('--max-state-mib', mib) * 2 ** 20 }),
-    ...(strictAddresses === undefined ? {} : { strictAddresses }),
-  }
+function stateLimitOf({ 'max-state-mib': mib }: ServeFlags): Pick<JoinOptions, 'maxStateBytes'> {
+  return mib === undefined ? {} : { maxStateBytes: parseInteger('--max-state-mib', mib) * 2 ** 20 }
 }
 
 function electionTimeoutOf({ 'election-timeout': text }: ServeFlags): number | undefined {

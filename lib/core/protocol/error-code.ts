@@ -138,7 +138,7 @@ export const ERRNO = {
    */
   INSTALLATION: -914,
   /**
-   * Other machines could reach `listen` without authenticating. Give all members a `secret`, or
+   * Others could reach a member over TCP without authenticating. Give all members a `secret`, or
    * `tls`. For a gateway's `host`, require a login or client certificates.
    */
   INSECURE: -915,

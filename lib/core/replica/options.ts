@@ -34,11 +34,6 @@ export interface ReplicaOptions {
    */
   readonly servers?: readonly ListedServer[] | undefined
   /**
-   * True if this replica, as a leader, refuses to list a running member under an address that the
-   * member does not advertise.
-   */
-  readonly strictAddresses?: boolean | undefined
-  /**
    * True if the members share a directory, where each occupies a numbered set of files (a slot).
    * The lowest-numbered slots are the voters. Such voters have no addresses, and a removed voter
    * continues as an observer.

@@ -20,6 +20,9 @@ export const HAS_FILE_MODES: boolean = !IS_WINDOWS
 /** Windows refuses to delete a database or a lock file that SQLite has open. */
 export const CAN_DELETE_OPEN_FILES: boolean = !IS_WINDOWS
 
+/** Bun and Deno have no TLS with pre-shared keys: they ignore `pskCallback`. */
+export const HAS_SHARED_KEYS: boolean = !('bun' in process.versions || 'deno' in process.versions)
+
 /** On Windows, Node has named pipes instead (pipes.ts). */
 export const HAS_UNIX_SOCKETS: boolean = !IS_WINDOWS
 

@@ -32,7 +32,6 @@ export interface ThreadOptions {
   readonly isCommand?: boolean | undefined
   /** The servers of a configuration file, with their ports for clients. */
   readonly servers?: readonly ListedServer[] | undefined
-  readonly strictAddresses?: boolean | undefined
   readonly secret: Uint8Array | undefined
   /** The option `acceptSecret`, if it is set. */
   readonly otherSecrets?: readonly Uint8Array[] | undefined

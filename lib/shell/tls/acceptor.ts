@@ -1,7 +1,7 @@
 /**
  * The accepting side of TLS. It takes sockets from any listener. A socket is passed on when it is
- * encrypted and its certificate is accepted. The first byte of a connection shows whether the other
- * side uses TLS.
+ * encrypted and its certificate or secret is accepted. The first byte of a connection shows whether
+ * the other side uses TLS.
  */
 import type { Socket } from 'node:net'
 import { createServer, type SecureContextOptions, type Server, type TLSSocket } from 'node:tls'
@@ -16,6 +16,13 @@ import {
   objectionIn,
   reasonOfCode,
 } from './objections.js'
+import {
+  SECRET_ADVICE,
+  SHARED_KEY_CONTEXT,
+  acceptingSecrets,
+  hasOtherSecret,
+  usesSecret,
+} from './shared-key.js'
 
 /**
  * The first byte of every TLS connection. Members and clients without TLS begin with other bytes.
@@ -29,13 +36,15 @@ export function isClientHello(bytes: Uint8Array): boolean {
 export type TlsRefusal =
   /** The certificate of the other side is missing or not accepted. */
   | 'BAD_CERTIFICATE'
-  /** Only one side uses TLS. */
+  /** The other side does not know the secret. */
+  | 'BAD_PROOF'
+  /** Only one side uses TLS, or only one has certificates. */
   | 'TLS_MISMATCH'
   /** Any other failure. An example: the two sides have no common TLS version. */
   | 'TLS_FAILED'
 
 export interface AcceptorEvents {
-  /** The socket is encrypted, or TLS is optional and the other side does not use it. */
+  /** The socket is encrypted, or certificates are not required and the other side uses no TLS. */
   accepted(socket: Socket): void
   refused(refusal: TlsRefusal, detail: string): void
 }
@@ -46,6 +55,8 @@ export interface AcceptorOptions {
   readonly pendingMax: number
   /** True if the reason of a refusal is sent to the other side as text. */
   readonly explains: boolean
+  /** A client with one of these secrets needs no certificate (shared-key.ts). */
+  readonly secrets?: readonly Uint8Array[]
 }
 
 interface Pending {
@@ -54,7 +65,7 @@ interface Pending {
 }
 
 export class Acceptor {
-  readonly #credentials: Credentials
+  readonly #credentials: Credentials | undefined
   readonly #options: AcceptorOptions
   readonly #events: AcceptorEvents
   readonly #server: Server
@@ -62,16 +73,25 @@ export class Acceptor {
   /** The unfinished handshakes, oldest first. The key contains the addresses of the socket. */
   readonly #pending = new Map<string, Pending>()
 
-  constructor(credentials: Credentials, options: AcceptorOptions, events: AcceptorEvents) {
+  constructor(
+    credentials: Credentials | undefined,
+    options: AcceptorOptions,
+    events: AcceptorEvents,
+  ) {
     this.#credentials = credentials
     this.#options = options
     this.#events = events
-    this.#context = credentials.context
-    const requestCert = credentials.hasAuthorities
+    this.#context = credentials?.context ?? SHARED_KEY_CONTEXT
+    const requestCert = credentials?.hasAuthorities === true
     // The reason of a refusal can be sent only after a completed handshake. So with `explains`,
     // Node.js must accept every certificate, and `#onSecure` checks it.
     const rejectUnauthorized = !options.explains
-    this.#server = createServer({ ...this.#context, requestCert, rejectUnauthorized })
+    this.#server = createServer({
+      ...this.#context,
+      ...acceptingSecrets(options.secrets ?? []),
+      requestCert,
+      rejectUnauthorized,
+    })
     this.#server.on('secureConnection', (socket) => this.#onSecure(socket))
     this.#server.on('tlsClientError', (error, socket) => this.#onFailure(error, socket))
   }
@@ -103,7 +123,7 @@ export class Acceptor {
       socket.unshift(chunk)
       if (isClientHello(chunk)) return this.#secure(socket)
       this.#finish(key)
-      if (this.#credentials.allowPlain) {
+      if (this.#credentials === undefined || this.#credentials.allowPlain) {
         this.#events.accepted(socket)
         socket.resume()
         return
@@ -119,7 +139,7 @@ export class Acceptor {
   }
 
   #secure(socket: Socket): void {
-    const { context } = this.#credentials
+    const context = this.#credentials?.context ?? this.#context
     if (context !== this.#context) this.#server.setSecureContext(context)
     this.#context = context
     this.#server.emit('connection', socket)
@@ -127,7 +147,8 @@ export class Acceptor {
 
   #onSecure(socket: TLSSocket): void {
     this.#finish(keyOf(socket))
-    const objection = this.#credentials.hasAuthorities ? certificateObjection(socket) : undefined
+    const needsCertificate = this.#credentials?.hasAuthorities === true && !usesSecret(socket)
+    const objection = needsCertificate ? certificateObjection(socket) : undefined
     if (objection === undefined) return this.#events.accepted(socket)
     this.#events.refused('BAD_CERTIFICATE', describe(socket, objection))
     socket.on('error', () => socket.destroy())
@@ -139,10 +160,17 @@ export class Acceptor {
     // `error`.
     const code = socket.authorizationError as unknown
     const objection = typeof code === 'string' ? reasonOfCode(code) : objectionIn(error)
+    const who = String(socket.remoteAddress)
     socket.destroy()
+    if (hasOtherSecret(socket))
+      return this.#events.refused('BAD_PROOF', `${who} does not know the secret. ${SECRET_ADVICE}`)
     // A connection reset is not reported here: the other side closed the connection, and reports
     // its own reason.
     if (objection === undefined && 'code' in error && error.code === 'ECONNRESET') return
+    if (this.#credentials === undefined) {
+      const detail = `${who} uses TLS with certificates, but this replica has only a secret`
+      return this.#events.refused('TLS_MISMATCH', detail)
+    }
     const refusal = objection === undefined ? 'TLS_FAILED' : 'BAD_CERTIFICATE'
     this.#events.refused(refusal, describe(socket, objection ?? error.message))
   }

@@ -60,10 +60,10 @@ export interface TlsOptions {
    */
   readonly crl?: string | Uint8Array | undefined
   /**
-   * Also allows connections without TLS, for a rolling change to TLS. Remove it once all processes
-   * use TLS: until then, an attacker in the network can force unencrypted links.
+   * Also allows connections without certificates, for a rolling change to them. Remove it once all
+   * processes have certificates: until then, an attacker in the network can force such connections.
    *
-   * With this option, members that other machines can reach still need `secret` or
+   * With this option, members still need `secret`, which then encrypts those links, or
    * `insecure: true`. A gateway serves clients with and without TLS on one port.
    *
    * @default false

@@ -3,29 +3,37 @@ import { isIP, type Socket } from 'node:net'
 import { connect, type TLSSocket } from 'node:tls'
 import type { Credentials } from './credentials.js'
 import { checkName, objectionIn, printable } from './objections.js'
+import { connectWithSecret, mismatchIn } from './shared-key.js'
+
+/** The key of a connection comes from certificates, or from the members' secret. */
+export type Encryption = Credentials | 'secret'
 
 export interface EncryptEvents {
-  /** The other side has shown a certificate for `host`. It may still refuse this side. */
+  /** The other side has shown the secret, or a certificate for `host`. It may still refuse this side. */
   opened(socket: TLSSocket): void
   /** One side has refused the certificate of the other. The socket ends next. */
   refused(detail: string): void
+  /** The other side has another secret, or demands certificates. The socket ends next. */
+  mismatched(what: 'secret' | 'certificates'): void
 }
 
 /**
- * Encrypts a connected socket. Nothing is sent before the other side has shown a certificate for
- * `host`.
+ * Encrypts a connected socket. Nothing is sent before the other side has shown the secret, or a
+ * certificate for `host`.
  */
 export function encrypt(
   socket: Socket,
   host: string,
-  credentials: Credentials,
+  credentials: Credentials | Uint8Array,
   events: EncryptEvents,
 ): void {
   const secured = secure(socket, host, credentials)
   secured.once('secureConnect', () => events.opened(secured))
   secured.on('error', (error) => {
+    const mismatch = credentials instanceof Uint8Array ? mismatchIn(error) : undefined
     const objection = objectionIn(error)
-    if (objection !== undefined) events.refused(`was refused: ${objection}`)
+    if (mismatch !== undefined) events.mismatched(mismatch)
+    else if (objection !== undefined) events.refused(`was refused: ${objection}`)
     socket.destroy(error)
   })
   // The other side writes only if it refuses this side. The text is its reason.
@@ -36,8 +44,16 @@ export function encrypt(
   secured.once('end', () => socket.destroy())
 }
 
-/** Begins the handshake. It fails unless the other side shows a certificate for `host`. */
-export function secure(socket: Socket, host: string, credentials: Credentials): TLSSocket {
+/**
+ * Begins the handshake. It fails unless the other side shows a certificate for `host`, or the
+ * secret if `credentials` is one.
+ */
+export function secure(
+  socket: Socket,
+  host: string,
+  credentials: Credentials | Uint8Array,
+): TLSSocket {
+  if (credentials instanceof Uint8Array) return connectWithSecret(socket, credentials)
   const name = credentials.commonHost ?? host
   return connect({
     ...credentials.context,

@@ -14,6 +14,10 @@
  * make a valid seal, and so cannot make a replica dial an arbitrary address. If it repeats a
  * recorded HELLO, the replica dials the original sender once.
  *
+ * Over TCP, members with a secret link only on encrypted sockets. If the other side hangs up on TLS,
+ * they still exchange HELLO and ANSWER in clear text, so that both sides learn the cause: an older
+ * release, or a missing secret.
+ *
  * The encoding is fixed and small. The only input of an unauthenticated peer that reaches a general
  * parser is one JSON text of limited size.
  *
@@ -32,9 +36,6 @@ import type { Refusal } from './transport.js'
 /** The maximum size of a frame in bytes before the link is up. */
 export const HANDSHAKE_FRAME_BYTES_MAX = 4096
 export const NONCE_BYTES = 16
-/** Appended to each error message about a wrong secret. */
-export const SECRET_ADVICE =
-  'A change of the secret needs `acceptSecret`, VIVARIUM_ACCEPT_SECRET or --accept-secret-file'
 
 const MAGIC = Buffer.from('vivarium', 'latin1')
 const KIND_AT: number = MAGIC.length

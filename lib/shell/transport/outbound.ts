@@ -5,8 +5,7 @@ import { randomBytes } from 'node:crypto'
 import type { Socket } from 'node:net'
 import { assert } from '../../core/base/assert.js'
 import type { Member } from '../../core/protocol/member.js'
-import type { Credentials } from '../tls/credentials.js'
-import { encrypt } from '../tls/encrypt.js'
+import { encrypt, type Encryption } from '../tls/encrypt.js'
 import { finish } from '../tls/finish.js'
 import type { Address } from './address.js'
 import { NONCE_BYTES, encodeHello } from './handshake.js'
@@ -23,8 +22,8 @@ export interface OutboundOptions {
   readonly answers: Uint8Array | undefined
   /** The shared secret of the members; empty if none is configured. */
   readonly secret: Uint8Array
-  /** The certificate for TLS; `undefined` without TLS. Not used for Unix sockets. */
-  readonly credentials: Credentials | undefined
+  /** `undefined` without TLS. Not used for Unix sockets. */
+  readonly encryption: Encryption | undefined
   readonly queueBytesMax: number
 }
 
@@ -36,6 +35,8 @@ export interface OutboundEvents {
   unexpectedBytes(outbound: Outbound): void
   /** One side has refused the certificate of the other. `ended` follows. */
   refused(detail: string): void
+  /** The peer has another secret, or demands certificates. `ended` follows. */
+  mismatched(what: 'secret' | 'certificates'): void
   /** The peer is linked with another process that has this replica's id. `ended` follows. */
   idInUse(): void
 }
@@ -46,27 +47,31 @@ export class Outbound {
   /** The secret with which the HMAC of `hello` was made. */
   readonly secret: Uint8Array
   readonly socket: Socket
+  /** True for a TCP socket without TLS. */
+  readonly isClear: boolean
   readonly #queueBytesMax: number
   /** `undefined` until the socket is open, and encrypted if TLS is used. */
   #queue: SendQueue | undefined
   /** The encrypted socket on top of `socket`. */
   #encrypted: Socket | undefined
   #isEncrypting = false
+  #isSecretRefused = false
   #isClosed = false
 
   constructor(options: OutboundOptions, events: OutboundEvents) {
-    const { address, member, answers, secret, credentials } = options
+    const { address, member, answers, secret, encryption } = options
+    this.isClear = address.kind === 'tcp' && encryption === undefined
     this.#queueBytesMax = options.queueBytesMax
     this.secret = secret
     this.hello = encodeHello({ member, answers, nonce: this.nonce }, secret)
     this.socket = dial(address, {
       opened: () => {
         if (this.#isClosed) return
-        if (credentials === undefined || address.kind === 'unix') {
+        if (encryption === undefined || address.kind === 'unix') {
           return this.#open(this.socket, events)
         }
         this.#isEncrypting = true
-        encrypt(this.socket, address.host, credentials, {
+        encrypt(this.socket, address.host, encryption === 'secret' ? secret : encryption, {
           opened: (socket) => {
             this.#encrypted = socket
             this.#open(socket, events)
@@ -76,6 +81,11 @@ export class Outbound {
             if (this.#isClosed) return
             if (detail.endsWith(ID_IN_USE)) events.idInUse()
             else events.refused(detail)
+          },
+          mismatched: (what) => {
+            this.#isEncrypting = false
+            this.#isSecretRefused = what === 'secret'
+            if (!this.#isClosed) events.mismatched(what)
           },
         })
       },
@@ -104,10 +114,15 @@ export class Outbound {
 
   /**
    * True if the TLS handshake has begun, and has neither succeeded nor been refused. If the socket
-   * ends in this state, the peer possibly does not use TLS.
+   * ends in this state, the peer possibly does not use this kind of TLS.
    */
-  get isPlainPeer(): boolean {
+  get isEncrypting(): boolean {
     return this.#isEncrypting
+  }
+
+  /** True if the peer has had the chance to refuse the secret. */
+  get hasTriedSecret(): boolean {
+    return this.wasOpened || this.#isSecretRefused
   }
 
   get queuedBytes(): number {

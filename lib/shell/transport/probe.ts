@@ -25,15 +25,15 @@ import {
 import type { Versions } from '../../core/protocol/member.js'
 import { olderReleaseMessage } from '../../core/protocol/upgrade.js'
 import { lookUp } from '../dns/lookups.js'
-import type { Credentials } from '../tls/credentials.js'
-import { secure } from '../tls/encrypt.js'
+import { secure, type Encryption } from '../tls/encrypt.js'
 import { objectionIn, printable } from '../tls/objections.js'
 import { decodeAsker, decodeNodeDescriptor, decodeVersions } from '../wire/node-descriptor.js'
 import type { Asker } from '../wire/node-descriptor.js'
 import { FRAME_HEADER_BYTES, FrameReader, writeFrameHeader } from '../wire/frame.js'
 import { isSame } from '../tls/proofs.js'
+import { SECRET_ADVICE, mismatchIn } from '../tls/shared-key.js'
 import { addressIn } from './address.js'
-import { HandshakeError, NONCE_BYTES, SECRET_ADVICE } from './handshake.js'
+import { HandshakeError, NONCE_BYTES } from './handshake.js'
 import type { ProbeResult } from './transport.js'
 
 const QUESTION = Buffer.from('vivariumP', 'latin1')
@@ -48,9 +48,17 @@ export interface ProbeOptions {
   readonly service?: string | undefined
   /** Empty if there is none. */
   readonly secret: Uint8Array
-  readonly credentials: Credentials | undefined
+  readonly encryption: Encryption | undefined
   /** Called with the socket, which the caller may destroy. */
   readonly onSocket: (socket: Socket) => void
+}
+
+/** The result of one attempt. */
+export type ProbeAttempt = ProbeResult & {
+  /** The other side has hung up. Another secret or another encryption may succeed. */
+  readonly isUnanswered?: boolean
+  /** The other side has refused the secret in the TLS handshake. */
+  readonly isSecretRefused?: boolean
 }
 
 export function isQuestion(frame: Uint8Array): boolean {
@@ -105,17 +113,11 @@ function jsonOf(fields: Asker): Buffer {
   return Buffer.from(JSON.stringify({ ...fields, ...VERSIONS }))
 }
 
-/**
- * Never rejects. `isUnanswered` is true if the other side took the question and hung up, as it does
- * for another secret.
- */
-export function probe(
-  text: string,
-  options: ProbeOptions,
-): Promise<ProbeResult & { readonly isUnanswered?: boolean }> {
+/** Never rejects. */
+export function probe(text: string, options: ProbeOptions): Promise<ProbeAttempt> {
   const address = addressIn(text)
   if (address?.kind !== 'tcp') return Promise.resolve({ failure: 'it is no address of TCP' })
-  const { asker, secret, credentials } = options
+  const { asker, secret, encryption } = options
   const nonce = randomBytes(NONCE_BYTES)
   const socket: Socket = connect({
     host: address.host,
@@ -129,7 +131,7 @@ export function probe(
       () => end({ failure: `no answer within ${TIMEOUT_MS} ms` }),
       TIMEOUT_MS,
     )
-    const end = (result: ProbeResult & { readonly isUnanswered?: boolean }): void => {
+    const end = (result: ProbeAttempt): void => {
       clearTimeout(timer)
       socket.destroy()
       resolve(result)
@@ -159,11 +161,16 @@ export function probe(
     socket.on('error', (error) => end({ failure: error.message }))
     socket.once('close', () => end({ failure, isUnanswered: true }))
     socket.once('connect', () => {
-      if (credentials === undefined) return ask(socket)
-      const secured = secure(socket, address.host, credentials)
+      if (encryption === undefined) return ask(socket)
+      const secured = secure(socket, address.host, encryption === 'secret' ? secret : encryption)
       secured.once('secureConnect', () => ask(secured))
       secured.once('end', () => socket.destroy())
       secured.on('error', (error) => {
+        const mismatch = encryption === 'secret' ? mismatchIn(error) : undefined
+        if (mismatch === 'secret')
+          return end({ failure: `it has another secret. ${SECRET_ADVICE}`, isSecretRefused: true })
+        if (mismatch === 'certificates')
+          return end({ failure: 'it requires TLS with certificates (`tls`)' })
         const objection = objectionIn(error)
         end(objection === undefined ? { failure, isUnanswered: true } : { failure: objection })
       })

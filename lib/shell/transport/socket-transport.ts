@@ -10,23 +10,19 @@ import { FRAME_BYTES_MAX, LINK_QUEUE_BYTES_MAX } from '../../core/base/limits.js
 import type { Member } from '../../core/protocol/member.js'
 import { Acceptor } from '../tls/acceptor.js'
 import { Credentials, type CheckedTls } from '../tls/credentials.js'
+import type { Encryption } from '../tls/encrypt.js'
+import { SECRET_ADVICE } from '../tls/shared-key.js'
+import { HAS_SHARED_KEYS } from '../platform/system.js'
 import { handledElsewhere } from '../logging/ignored-errors.js'
-import { addressIn, isLoopback, parseAddress, type Address } from './address.js'
+import { addressIn, formatAddress, parseAddress, type Address } from './address.js'
 import { Guests } from './guests.js'
-import {
-  HandshakeError,
-  SECRET_ADVICE,
-  decodeHandshake,
-  isSealed,
-  readAddress,
-  type Hello,
-} from './handshake.js'
+import { HandshakeError, decodeHandshake, isSealed, readAddress, type Hello } from './handshake.js'
 import { Inbound, type InboundEvents } from './inbound.js'
 import { listen, type Listener } from './ipc.js'
 import { Pairing, type PairingContext } from './pairing.js'
 import { TransportError, realPathsIn } from './transport-error.js'
 import type { ProbeResult, Refusal, Transport, TransportEvents } from './transport.js'
-import { isQuestion, probe, readQuestion } from './probe.js'
+import { isQuestion, probe, readQuestion, type ProbeAttempt } from './probe.js'
 
 const log = createDebug('vivarium:transport')
 
@@ -49,7 +45,10 @@ export interface SocketTransportOptions {
   readonly group?: number | undefined
   /** The addresses of the peers by replica id. This replica's own id is ignored. */
   readonly peers: ReadonlyMap<number, string>
-  /** A password that both sides of every link must prove to know. None if it is absent or empty. */
+  /**
+   * A password that both sides of every link must prove to know. It encrypts the links over TCP
+   * that have no certificates. None if it is absent or empty.
+   */
   readonly secret?: Uint8Array | undefined
   /** Further secrets that a peer may have. A link may use any of them. */
   readonly otherSecrets?: readonly Uint8Array[] | undefined
@@ -59,10 +58,7 @@ export interface SocketTransportOptions {
   readonly tls?: CheckedTls | undefined
   /** If set, all members show certificates for this name instead of their own hosts. */
   readonly commonHost?: string | undefined
-  /**
-   * Even without a secret or TLS, allows a TCP listener that other machines can reach, and `guests`
-   * over TCP.
-   */
+  /** Allows TCP without a secret or TLS. */
   readonly insecure?: boolean | undefined
   /**
    * The host's policy. Called when the peer has proved its identity. Returns a reason to refuse the
@@ -119,8 +115,9 @@ export class SocketTransport implements Transport {
   /**
    * @throws TransportError `BAD_ADDRESS` or `PATH_TOO_LONG` if `listen` or the address of a peer is
    *   invalid.
-   * @throws TransportError `INSECURE_LISTENER` if other machines could connect without a secret or
-   *   TLS, and `insecure` is not set.
+   * @throws TransportError `INSECURE_LISTENER` if an address is one of TCP, and there is neither a
+   *   secret, nor TLS, nor `insecure`.
+   * @throws TransportError `NO_SHARED_KEYS` if this runtime cannot encrypt with the secret.
    */
   constructor(options: SocketTransportOptions) {
     this.#options = options
@@ -128,7 +125,7 @@ export class SocketTransport implements Transport {
     this.#address = parseAddress(options.listen)
     const peers = [...options.peers].filter(([id]) => id !== this.#ownId)
     this.#peers = new Map(peers.map(([id, address]) => [id, parseAddress(address)]))
-    checkSecurity(this.#address, options)
+    checkSecurity([this.#address, ...this.#peers.values()], options)
     this.#credentials = options.tls && new Credentials(options.tls, options.commonHost)
     assert(
       this.#frameBytesMax + 4 <= this.#queueBytesMax,
@@ -165,7 +162,7 @@ export class SocketTransport implements Transport {
    * processes of this machine may join too.
    */
   #proveHosts(listed: readonly Address[]): void {
-    if (!isEncrypted(this.#options)) return
+    if (!requiresCertificates(this.#options)) return
     this.#provedHosts.clear()
     const given = Array.from(this.#options.peers.values(), parseAddress)
     for (const address of [...given, ...listed]) {
@@ -173,10 +170,7 @@ export class SocketTransport implements Transport {
     }
   }
 
-  /**
-   * Tries each accepted secret, and with `allowPlain` also plain TCP, while the other side hangs
-   * up.
-   */
+  /** Tries each accepted secret and each encryption, while the other side hangs up. */
   async probe(text: string): Promise<ProbeResult> {
     const { address = '', incarnationKey, service } = this.#options.identity()
     const onSocket = (socket: Socket): void => {
@@ -184,28 +178,28 @@ export class SocketTransport implements Transport {
       this.#probes.add(socket)
       socket.once('close', () => this.#probes.delete(socket))
     }
-    const own = this.#credentials
-    let last: ProbeResult = { failure: 'this replica closes' }
+    let last: ProbeAttempt = { failure: 'this replica closes' }
     // The secret that worked last time comes first, so that the other side does not count a refusal
     // for each probe.
     const answered = this.#answeredSecrets.get(text)
     const secrets = answered ? new Set([answered, ...this.#secrets]) : this.#secrets
     this.#answeredSecrets.delete(text)
-    for (const credentials of own?.allowPlain === true ? [own, undefined] : [own]) {
+    for (const encryption of this.#encryptions) {
       for (const secret of secrets) {
         if (this.#closing !== undefined) return last
         const result = await probe(text, {
           asker: { address, incarnationKey },
           service,
           secret,
-          credentials,
+          encryption,
           onSocket,
         })
         if ('descriptor' in result && this.#options.otherSecrets?.includes(secret))
           this.#answeredSecrets.set(text, secret)
-        if (result.isUnanswered !== true) return result
+        if (result.isUnanswered !== true && result.isSecretRefused !== true) return result
         last = result
       }
+      if (last.isSecretRefused === true) break
     }
     return last
   }
@@ -226,15 +220,22 @@ export class SocketTransport implements Transport {
     const { group, guests, insecure = false } = this.#options
     this.#proveHosts([])
     const provedHosts = this.#provedHosts
-    const isNameProved = isEncrypted(this.#options) && this.#options.commonHost !== undefined
+    const isNameProved =
+      requiresCertificates(this.#options) && this.#options.commonHost !== undefined
     this.#guests = new Guests(
       { addressOf: guests, listen: this.#address, insecure, provedHosts, isNameProved },
       context,
     )
-    if (this.#credentials !== undefined && this.#address.kind === 'tcp') {
+    if (this.#encryptions[0] !== undefined && this.#address.kind === 'tcp') {
+      const secrets = this.#encryptions.includes('secret') ? this.#secrets : []
       this.#acceptor = new Acceptor(
         this.#credentials,
-        { timeoutMs: this.#handshakeTimeoutMs, pendingMax: UNPROVEN_SOCKETS_MAX, explains: true },
+        {
+          timeoutMs: this.#handshakeTimeoutMs,
+          pendingMax: UNPROVEN_SOCKETS_MAX,
+          explains: true,
+          secrets,
+        },
         {
           accepted: (socket) => this.#receive(socket),
           refused: (refusal, detail) => this.#refused(refusal, detail),
@@ -289,7 +290,7 @@ export class SocketTransport implements Transport {
       accept,
       secret: this.#secret,
       otherSecrets: this.#options.otherSecrets ?? [],
-      credentials: this.#credentials,
+      encryptions: this.#encryptions,
       frameBytesMax: this.#frameBytesMax,
       queueBytesMax: this.#queueBytesMax,
       handshakeTimeoutMs: this.#handshakeTimeoutMs,
@@ -323,7 +324,12 @@ export class SocketTransport implements Transport {
         `more than ${UNPROVEN_SOCKETS_MAX} sockets are in their handshake`,
       )
     }
-    const inbound = new Inbound(socket, this.#handshakeTimeoutMs, this.#inboundEvents)
+    const inbound = new Inbound(
+      socket,
+      this.#address.kind,
+      this.#handshakeTimeoutMs,
+      this.#inboundEvents,
+    )
     this.#unproven.add(inbound)
     // `Inbound.hangUp` emits no `ended` event, so the entry is also removed when the socket closes.
     socket.once('close', () => this.#unproven.delete(inbound))
@@ -371,7 +377,9 @@ export class SocketTransport implements Transport {
   #onProbe(inbound: Inbound, frame: Uint8Array): void {
     const { asker, answer } = readQuestion(frame, this.#secrets)
     inbound.checkCertificate(asker.address, this.#certified([readAddress(asker.address)]))
-    const descriptor = this.#events?.probed?.(asker)
+    // With a secret, a question in clear text is read only to report another release or secret.
+    const isAllowed = !inbound.isClear || this.#secret.length === 0
+    const descriptor = isAllowed ? this.#events?.probed?.(asker) : undefined
     this.#unproven.delete(inbound)
     if (descriptor === undefined) inbound.hangUp()
     else inbound.answer(answer(descriptor))
@@ -440,6 +448,13 @@ export class SocketTransport implements Transport {
     return [this.#secret, ...(this.#options.otherSecrets ?? [])]
   }
 
+  /** The ways to dial over TCP, the preferred one first. `undefined` stands for clear text. */
+  get #encryptions(): readonly (Encryption | undefined)[] {
+    const certified = this.#credentials === undefined ? [] : [this.#credentials]
+    if (requiresCertificates(this.#options)) return certified
+    return this.#secret.length > 0 ? [...certified, 'secret', undefined] : [...certified, undefined]
+  }
+
   get #frameBytesMax(): number {
     return this.#options.frameBytesMax ?? FRAME_BYTES_MAX
   }
@@ -453,22 +468,30 @@ export class SocketTransport implements Transport {
   }
 }
 
-/** True if every connection over TCP uses TLS. */
-function isEncrypted({ tls }: SocketTransportOptions): boolean {
+/** True if every connection over TCP uses TLS with certificates. */
+function requiresCertificates({ tls }: SocketTransportOptions): boolean {
   return tls !== undefined && !tls.allowPlain
 }
 
-function checkSecurity(address: Address, options: SocketTransportOptions): void {
-  if (address.kind === 'unix' || isLoopback(address.host)) return
-  if ((options.secret?.length ?? 0) > 0 || options.insecure === true) return
-  if (isEncrypted(options)) return
+/** Loopback is no exception, because every user of the machine can connect to it. */
+function checkSecurity(addresses: readonly Address[], options: SocketTransportOptions): void {
+  const address = addresses.find(({ kind }) => kind === 'tcp')
+  if (address === undefined || requiresCertificates(options)) return
+  if ((options.secret?.length ?? 0) > 0) {
+    if (HAS_SHARED_KEYS) return
+    throw new TransportError(
+      'NO_SHARED_KEYS',
+      'Bun and Deno cannot encrypt TCP links with a secret: run the members in Node.js, or give all of them certificates (`tls`, without `allowPlain`)',
+    )
+  }
+  if (options.insecure === true) return
   const remedy =
     options.tls === undefined
       ? 'give all replicas certificates (`tls`) or the same secret, or allow it with `insecure: true`'
       : '`tls.allowPlain` also needs a secret, or `insecure: true`'
   throw new TransportError(
     'INSECURE_LISTENER',
-    `${options.listen} can be reached by other machines: ${remedy}`,
+    `whoever can reach ${formatAddress(address)} could read and change all data: ${remedy}`,
   )
 }
 

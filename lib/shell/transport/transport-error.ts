@@ -16,8 +16,10 @@ export type TransportErrorCode =
   | 'SLOT_TAKEN'
   /** The TCP port is in use. */
   | 'ADDRESS_IN_USE'
-  /** Other machines could connect to the listener without a proof of identity. */
+  /** Links over TCP would need no proof of identity. */
   | 'INSECURE_LISTENER'
+  /** This runtime cannot encrypt with a secret. */
+  | 'NO_SHARED_KEYS'
   /** Any other error of the operating system; see `cause`. */
   | 'LISTEN_FAILED'
   /** `close` was called before `start` had finished. */

@@ -43,23 +43,29 @@ test('create, set, rm and watch need only the directory, and ignore ACLs', async
 test('a listed member is reached by its directory and its secret', async (t) => {
   const dir = temporaryDirectory(t)
   const listen = `tcp://127.0.0.1:${await freePorts(1)}`
-  const zk = await join({ dir, id: 1, listen, peers: { 1: listen }, secret: 'open sesame' })
+  const zk = await join({
+    dir,
+    id: 1,
+    listen,
+    peers: { 1: listen },
+    secret: 'the secret of the test',
+  })
   t.teardown(() => zk.close({ timeout: 0 }))
   const create = ['create', '--dir', dir, '/a']
   t.regex(
     (await vivarium(create)).stderr,
     /have a secret: set VIVARIUM_SECRET, or pass --secret-file/,
   )
-  writeFileSync(`${dir}/secret`, 'open sesame\n', { mode: 0o600 })
+  writeFileSync(`${dir}/secret`, 'the secret of the test\n', { mode: 0o600 })
   t.like(await vivarium([...create, '--secret-file', `${dir}/secret`]), { code: 0, stdout: '/a\n' })
   t.truthy(zk.existsSync('/a'))
 })
 
 test('the command and `join` read the same secret from a file', async (t) => {
-  const random = Buffer.of(0xff, 0x01, 0x0d, 0x8a, 0x0a)
+  const random = Buffer.alloc(20, Buffer.of(0xff, 0x01, 0x0d, 0x8a, 0x0a))
   const pairs = [
-    ['word\n', Buffer.from('word\n')],
-    ['word', '\ufeffword\r\n'],
+    ['the secret of the test\n', Buffer.from('the secret of the test\n')],
+    ['the secret of the test', '\ufeffthe secret of the test\r\n'],
     [random, random],
   ] as const
   for (const [saved, secret] of pairs) {
@@ -74,9 +80,9 @@ test('the command and `join` read the same secret from a file', async (t) => {
 
 test('`import` and `member size` take the secret too', async (t) => {
   const dir = temporaryDirectory(t)
-  const zk = await join({ dir, secret: 'word' })
+  const zk = await join({ dir, secret: 'the secret of the test' })
   t.teardown(() => zk.close({ timeout: 0 }))
-  writeFileSync(`${dir}/secret`, 'word\n', { mode: 0o600 })
+  writeFileSync(`${dir}/secret`, 'the secret of the test\n', { mode: 0o600 })
   for (const words of [
     ['import', '/a'],
     ['member', 'size', '1'],
@@ -91,14 +97,17 @@ test('`import` and `member size` take the secret too', async (t) => {
 
 test('a wrong or needless secret is named as the cause, without a wait for the timeout', async (t) => {
   const causes = [
-    ['word', /CONNECTION_LOSS: the members in .* refuse the secret in .*other: give theirs/],
+    [
+      'the secret of the test',
+      /CONNECTION_LOSS: the members in .* refuse the secret in .*other: give theirs/,
+    ],
     [undefined, /CONNECTION_LOSS: the members in .* have no secret: leave out --secret-file/],
   ] as const
   for (const [secret, cause] of causes) {
     const dir = temporaryDirectory(t)
     const zk = await join({ dir, secret })
     t.teardown(() => zk.close({ timeout: 0 }))
-    writeFileSync(`${dir}/other`, 'other\n', { mode: 0o600 })
+    writeFileSync(`${dir}/other`, 'other secret of the test\n', { mode: 0o600 })
     const { code, stderr } = await vivarium([
       'rm',
       '--dir',

@@ -293,11 +293,6 @@ test('a command joins listed members as they are set up, or says what it lacks',
     message:
       'the members in d use TLS: give this machine’s files with VIVARIUM_TLS, or with --tls-cert, --tls-key and --tls-ca',
   })
-  t.throws(() => options({}), {
-    code: 'INSECURE',
-    message:
-      'the members in d have no secret and no TLS, so they accept no further process over TCP: use --connect, at a gateway',
-  })
   t.throws(() => joinOptionsFor('d', undefined, [], [], {}), {
     code: 'CONNECTION_LOSS',
     message: 'no replica in d has told this command how to join its ensemble',

@@ -7,7 +7,7 @@ import type { Session } from '../../../lib/index.js'
 import { eventually, freePorts, temporaryDirectory, withoutSlowWarnings } from '../../support.js'
 import { jsonOf, vivarium } from './support.js'
 
-const secret = 'open sesame'
+const secret = 'the secret of the test'
 
 interface Machines {
   readonly address: (id: number) => string
@@ -70,7 +70,7 @@ test.serial('a command that could not join does not lock out later commands', as
   const { address, start, at } = await machines(t)
   const first = await start(1)
   const wrong = `${temporaryDirectory(t)}/wrong`
-  writeFileSync(wrong, 'another secret', { mode: 0o600 })
+  writeFileSync(wrong, 'another secret of the test', { mode: 0o600 })
   t.like(await vivarium(['create', '/before', ...at(1).slice(0, 3), wrong]), { code: 3 })
   await start(2)
   await first.replica.reconfigure({ add: { 2: address(2) } })

@@ -281,12 +281,18 @@ test.serial('a command ends with code 3 if its server is gone', async (t) => {
 test.serial('the directory of a listed member gives access in spite of ACLs', async (t) => {
   const dir = temporaryDirectory(t)
   const listen = `tcp://127.0.0.1:${await freePorts(1)}`
-  const zk = await join({ dir, id: 1, listen, peers: { 1: listen }, secret: 'open sesame' })
+  const zk = await join({
+    dir,
+    id: 1,
+    listen,
+    peers: { 1: listen },
+    secret: 'the secret of the test',
+  })
   t.teardown(() => zk.close({ timeout: 0 }))
   await zk.addAuth('digest', 'ann:secret')
   for (const path of ['/settings', '/settings/flags'])
     await zk.create(path, '1', { acl: acl.creatorAll })
-  writeFileSync(`${dir}/secret`, 'open sesame\n', { mode: 0o600 })
+  writeFileSync(`${dir}/secret`, 'the secret of the test\n', { mode: 0o600 })
   await vivarium(['settings', 'flags', 'set', '2', '--dir', dir, '--secret-file', `${dir}/secret`])
   await zk.sync('/')
   t.is(zk.getDataSync('/settings/flags', { encoding: 'utf8' }).data, '2')

@@ -199,7 +199,7 @@ test('the secrets of the environment count unless the members have none', (t) =>
   t.like(options('instance', { hasTls: true }, {}), { tls: { key: join(dir, 'tls.key') } })
   t.like(options('instance', { hasSecret: true, hasTls: false }, {}), { tls: undefined })
   delete process.env['VIVARIUM_SECRET']
-  fs.writeFileSync(join(dir, 'secret'), 'x')
+  fs.writeFileSync(join(dir, 'secret'), 'x'.repeat(16))
   t.throws(() => options('shared', {}, { 'accept-secret-file': join(dir, 'secret') }, 3), {
     message: '--accept-secret-file needs --secret-file',
   })

@@ -34,7 +34,7 @@ function variantsOf(text: string): Buffer[] {
 const ALONE = 'dataDir=/nowhere\nclientPort=1\n'
 const SERVERS = `initLimit=1\nsyncLimit=1\nserver.1=a:1:2;3\nserver.2=b:4:5:observer\n`
 
-const BINARY = Buffer.of(0x80, 0x0a, 0xfe, 0x20)
+const BINARY = Buffer.alloc(16, Buffer.of(0x80, 0x0a, 0xfe, 0x20))
 
 function secretOf(secret: Uint8Array): Uint8Array | undefined {
   return checkJoinOptions({ dir: 'd', secret }).secret
@@ -42,17 +42,21 @@ function secretOf(secret: Uint8Array): Uint8Array | undefined {
 
 test('a secret is the same for the command and for `join`, however it was saved', (t) => {
   const check = (saved: Buffer, expected: Buffer): void => {
-    for (const secret of [readSecret(file(t, saved)).secret, secretOf(saved)])
+    for (const secret of [readSecret(file(t, saved)), secretOf(saved)])
       t.deepEqual(Buffer.from(secret!), expected)
   }
-  for (const text of ['sécret', 'two\nlines'])
+  for (const text of ['a sécret of 16 b', 'two lines\nof a secret'])
     for (const bytes of variantsOf(text)) check(bytes, Buffer.from(text))
   check(BINARY, BINARY)
 })
 
-test('a secret that is blank or in UTF-16 is refused', (t) => {
+test('a secret that is blank, short or in UTF-16 is refused', (t) => {
   for (const [bytes, reason] of [
     [Buffer.from('\ufeff \r\n'), 'is empty'],
+    [
+      Buffer.from(` ${'x'.repeat(15)}\r\n`),
+      'must have at least 16 bytes, but has 15: make one with "openssl rand -hex 32"',
+    ],
     [Buffer.from('word', 'utf16le'), 'is text in UTF-16: save it as UTF-8'],
     [Buffer.from('\ufeffword', 'utf16le').swap16(), 'is text in UTF-16: save it as UTF-8'],
   ] as const) {
@@ -63,10 +67,10 @@ test('a secret that is blank or in UTF-16 is refused', (t) => {
 })
 
 test('a secret has the fingerprint that existing archives store', (t) => {
-  const secrets = [Buffer.from(' two \r\nlines\r\n'), BINARY]
+  const secrets = [Buffer.from(' two lines \r\nof a secret\r\n'), BINARY]
   t.deepEqual(
     secrets.map((each) => fingerprintsOf(secretOf(each))[0]),
-    ['fingerprint-b0bc', 'fingerprint-36c8'],
+    ['fingerprint-46aa', 'fingerprint-71d9'],
   )
 })
 

@@ -36,7 +36,6 @@ test('each flag of `serve` reaches the replica, the gateway or the admin server'
     insecure: true,
     'election-timeout': '60s',
     'max-state-mib': '2',
-    'strict-addresses': true,
     'client-port': '0',
     'client-address': 'h',
     'max-client-connections': '0',
@@ -58,7 +57,6 @@ test('each flag of `serve` reaches the replica, the gateway or the admin server'
       insecure: true,
       electionTimeout: 60_000,
       maxStateBytes: 2 ** 21,
-      strictAddresses: true,
     },
     gateway: {
       port: 0,

@@ -190,7 +190,7 @@ test('an address that other machines can reach needs a secret or --insecure', as
   t.is(refused.code, 1)
   t.regex(refused.stderr, /INSECURE.*--secret-file.*--insecure/)
   const secret = join(dir, 'secret')
-  writeFileSync(secret, 'shared\n')
+  writeFileSync(secret, 'the secret of the test\n')
   chmodSync(secret, 0o600)
   const server = await serve(t, [...args, '--secret-file', secret])
   t.is(await terminate(server), 0)
@@ -332,7 +332,7 @@ test('without clientPortAddress clients are served only on loopback, and a note 
 test('three servers with one zoo.cfg and their own myid form one ensemble', async (t) => {
   const first = await freePorts(6)
   const secretFile = join(temporaryDirectory(t), 'secret')
-  writeFileSync(secretFile, 'shared\n', { mode: 0o600 })
+  writeFileSync(secretFile, 'the secret of the test\n', { mode: 0o600 })
   // With these lines, each server listens on other addresses than those that the others dial.
   const everywhere = ['quorumListenOnAllIPs=true', `vivarium.secretFile=${secretFile}`]
   const members = [1, 2, 3].map((id) => {

@@ -180,7 +180,7 @@ test.serial('the reload of an instance does not report its hand-over as cut off'
     VIVARIUM_DISCOVER: address,
     VIVARIUM_LISTEN: address,
     VIVARIUM_FOUNDERS: '1',
-    VIVARIUM_SECRET: 'test',
+    VIVARIUM_SECRET: 'the secret of the test',
   })
   release('a')
   await start('--dir', data)

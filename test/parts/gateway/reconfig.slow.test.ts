@@ -157,7 +157,13 @@ test('a voter that is listed as an observer goes on without its vote, and can ge
   const peers = { 1: `tcp://127.0.0.1:${port}`, 2: `tcp://127.0.0.1:${port + 1}` }
   const [first, second] = await Promise.all(
     ([1, 2] as const).map((id) => {
-      return join({ dir: joinPath(dir, String(id)), id, listen: peers[id], peers, secret: 's' })
+      return join({
+        dir: joinPath(dir, String(id)),
+        id,
+        listen: peers[id],
+        peers,
+        secret: 'the secret of the test',
+      })
     }),
   )
   t.teardown(() => second!.close().then(() => first!.close()))

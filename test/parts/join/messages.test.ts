@@ -30,14 +30,9 @@ test('each wrong option of join has a message that names it and what is expected
     [{ dir: '' }, `option 'dir' must be a path, not ""`],
     [{ dir: '\0' }, `option 'dir' must be a path, not "\\u0000"`],
     [{ dir: 1 }, "option 'dir' must be a path, not 1"],
-    ...[
-      'insecure',
-      'observer',
-      'strictAddresses',
-      'autoRestore',
-      'resume',
-      'readWithoutLeader',
-    ].map((name): [object, string] => [{ [name]: 1 }, `option '${name}' must be a boolean, not 1`]),
+    ...['insecure', 'observer', 'autoRestore', 'resume', 'readWithoutLeader'].map(
+      (name): [object, string] => [{ [name]: 1 }, `option '${name}' must be a boolean, not 1`],
+    ),
     ...['advertise', 'name', 'zone', 'founders'].map((name): [object, string] => [
       { [name]: 1 },
       `option '${name}' is for instances, and needs 'discover'`,
@@ -71,10 +66,10 @@ test('each wrong option of join has a message that names it and what is expected
     [{ secret: '' }, "option 'secret' must be a non-empty string or Uint8Array"],
     [{ acceptSecret: [1] }, "option 'acceptSecret' must be a non-empty string or Uint8Array"],
     [
-      { acceptSecret: 'b' },
+      { acceptSecret: 'b secret of the test' },
       "option 'acceptSecret' is a second secret, but option 'secret' is missing",
     ],
-    [{ secret: 'a', acceptSecret: ' \n' }, "option 'acceptSecret' is empty"],
+    [{ secret: 'the secret of the test', acceptSecret: ' \n' }, "option 'acceptSecret' is empty"],
     [{ autoRestore: true }, "option 'autoRestore' needs option 'archive'"],
     [
       { ...LISTED, autoRestore: true, archive: 'a' },
@@ -145,7 +140,6 @@ test('a flag of join is on only if it is true, and the session timeout follows t
       resume: is,
       readOnly: is,
       insecure: is,
-      strictAddresses: is,
       autoRestore: is,
     })
     const { readOnly, ...given } = flags(value)
@@ -268,7 +262,7 @@ test('a waiting join advises more processes only if no other database is in the 
   t.is(
     advice({}, { kind: 'listed', id: 2 }),
     '. Another process of this directory is replica 2. This process joins when the other process ends, or earlier as an observer: ' +
-      'over TCP this needs a secret or TLS, and ports from 49152 on that the other members can reach',
+      'over TCP this needs ports from 49152 on that the other members can reach',
   )
   t.is(advice({}, { kind: 'discover' }), '')
   t.regex(

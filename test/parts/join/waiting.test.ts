@@ -10,7 +10,11 @@ import { FLAGS } from '../../../lib/shell/thread/thread-options.js'
 import { temporaryDirectory } from '../../support.js'
 
 const test = ava.serial
-const INSTANCE = { discover: 'a.invalid:7', advertise: 'b.invalid', secret: 's' }
+const INSTANCE = {
+  discover: 'a.invalid:7',
+  advertise: 'b.invalid',
+  secret: 'the secret of the test',
+}
 
 /** Resolves when `join` waits for its session. It gets one only if `voters` is given. */
 async function scene(t: ExecutionContext, options: object, voters?: number[]) {
@@ -90,10 +94,13 @@ test('a batch that cannot be decoded stops the replica, and throws nothing', asy
 test('a further join must agree on each option of the replica', async (t) => {
   t.timeout(60_000)
   for (const [first, rows] of [
-    [{}, [{ size: 3 }, { observer: true }, { secret: 's' }, { insecure: true }]],
+    [
+      {},
+      [{ size: 3 }, { observer: true }, { secret: 'the secret of the test' }, { insecure: true }],
+    ],
     [{}, [{ maxStateBytes: 2 ** 30 }, { electionTimeout: 4000 }]],
-    [{ secret: 's' }, [{ acceptSecret: 'r' }]],
-    [PEERS, [{ id: 10 }, { listen: 'tcp://a:2' }, { strictAddresses: true }]],
+    [{ secret: 'the secret of the test' }, [{ acceptSecret: 'another secret of the test' }]],
+    [PEERS, [{ id: 10 }, { listen: 'tcp://a:2' }]],
     [PEERS, [{ peers: { 2: 'tcp://a:1' } }]],
   ] as const) {
     const { dir } = await scene(t, first)

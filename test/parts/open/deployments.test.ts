@@ -31,7 +31,6 @@ test('each variable gives its option, unless the program has set that', (t) => {
     [{ ACCEPT_SECRET: 'a' }, 'acceptSecret', 'a', 'b', { secret: 's' }],
     [{ ARCHIVE: '/a' }, 'archive', '/a', '/b'],
     [{}, 'sessionTimeout', 30_000, 5000],
-    [{}, 'strictAddresses', true, false, listed],
     [{ LISTEN: second }, 'listen', second, first, listed],
     [{ ID: '9' }, 'id', 9, 8, { peers: listed.peers, observer: true }],
     [{ PEERS: `{" 1 ":" ${second} "}` }, 'peers', { 1: second }, listed.peers, { id: 1 }],

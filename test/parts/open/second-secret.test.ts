@@ -17,16 +17,19 @@ test('the variable of the second secret keeps its quotes, and may be empty', (t)
   t.throws(() => read('old'), { code: 'BAD_ARGUMENTS', message: /VIVARIUM_SECRET is not set/ })
 })
 
-test('a second secret is refused if it is empty, no secret, or alone', (t) => {
+test('a second secret is refused if it is empty, short, no secret, or alone', (t) => {
   const refusal = { code: 'BAD_ARGUMENTS', message: /option 'acceptSecret'/ }
-  for (const acceptSecret of ['', '\n', 7, ['old']])
-    t.throws(() => checkJoinOptions({ dir: 'd', secret: 'new', acceptSecret }), refusal)
-  t.throws(() => checkJoinOptions({ dir: 'd', acceptSecret: 'old' }), refusal)
+  for (const acceptSecret of ['', '\n', 'short', 7, ['old']])
+    t.throws(
+      () => checkJoinOptions({ dir: 'd', secret: 'new secret of the test', acceptSecret }),
+      refusal,
+    )
+  t.throws(() => checkJoinOptions({ dir: 'd', acceptSecret: 'old secret of the test' }), refusal)
 })
 
 test('serve reads a second secret, with and without a zoo.cfg', (t) => {
   const dir = temporaryDirectory(t)
-  const file = (name: string, text = name): string => {
+  const file = (name: string, text = `${name} secret of the test`): string => {
     writeFileSync(join(dir, name), text, { mode: 0o600 })
     return join(dir, name)
   }
@@ -38,7 +41,7 @@ test('serve reads a second secret, with and without a zoo.cfg', (t) => {
   ])
     t.deepEqual(
       [plan.join.secret, plan.join.acceptSecret].map((each) => Buffer.from(each!).toString()),
-      ['new', 'old'],
+      ['new secret of the test', 'old secret of the test'],
     )
   t.throws(() => planFromFlags(flags), { message: /needs --secret-file/ })
 })

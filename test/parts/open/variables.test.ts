@@ -29,7 +29,7 @@ test('the variables give what the options leave out', (t) => {
   })
   t.like(deployment({ DIR: '/a', SIZE: '3' }), { options: { dir: '/a', size: 3 } })
   t.like(deployment({ DIR: '/a', SIZE: 'x' }, { dir: '/b', size: 1 }), { options: { dir: '/b' } })
-  const member = { id: 2, peers, listen: peers[2], secret: 's', strictAddresses: true }
+  const member = { id: 2, peers, listen: peers[2], secret: 's' }
   t.like(deployment({ ID: '2', PEERS, SECRET: 's', SIZE: '1' }), {
     options: { ...member, size: undefined, sessionTimeout: undefined },
   })

@@ -75,7 +75,6 @@ export class Cluster {
 
   readonly #areVotersSlots: boolean
   /** The option of the members that start from now on. */
-  strictAddresses: boolean = false
   /** Likewise. */
   pace: Pace | undefined
   /** False if observers link only to voters, as real ones do. */
@@ -206,7 +205,6 @@ export class Cluster {
       voterIds: this.#voterIds,
       addresses: node.addresses,
       areVotersSlots: this.#areVotersSlots,
-      strictAddresses: this.strictAddresses,
       process: { bootId: 'boot', pidNamespace: 'pids', pid: node.id, startTime: this.now },
       timing: { ...DEFAULT_TIMING, pace: this.pace },
       bounds: this.#bounds,

@@ -61,8 +61,11 @@ test('a member that announces a wildcard can be added, and tells the only voter 
 })
 
 test('a wildcard in a request keeps the known host', (t) => {
-  const { operator, listed } = begin(3, 0, ownIsWildcard)
+  const { cluster, operator, listed } = begin(3, 0, ownIsWildcard)
   t.is(operator.add(1, ANY), 'ok')
+  t.is(operator.add(2, 'tcp://[::]:2999'), 'BAD_ARGUMENTS', 'it runs at another port')
+  cluster.kill(2)
+  cluster.run(2000)
   t.is(operator.add(2, 'tcp://[::]:2999'), 'ok')
   t.is(operator.ask({ add: { id: 9, address: ANY, isObserver: true } }), 'ok')
   t.deepEqual(listed(), [real(1), 'tcp://10.0.0.2:2999', real(3), ANY])

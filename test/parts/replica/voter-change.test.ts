@@ -132,9 +132,8 @@ test('a member that uses the id of a new voter at another address does not get i
   t.is(operator.add(2, 'tcp://nine.example:2888'), 'ok', 'a name may mean the same host')
 })
 
-test('with strict addresses a running member gets only an address that it tells as its own, in any spelling', (t) => {
+test('a running member gets only an address that it tells as its own, in any spelling', (t) => {
   const cluster = new Cluster(1, {}, 2)
-  cluster.strictAddresses = true
   cluster.node(2).address = 'tcp://two:2888'
   cluster.node(3).address = 'tcp://127.0.0.1:2888'
   cluster.start(1, 2, 3)

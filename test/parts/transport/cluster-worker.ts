@@ -11,6 +11,7 @@ const transport = new SocketTransport({
   accept: () => undefined,
   listen: process.argv[2] ?? '',
   peers: new Map(),
+  insecure: true,
 })
 try {
   await transport.start(new Recorder())

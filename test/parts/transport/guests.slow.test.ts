@@ -239,11 +239,12 @@ scene(
 
 for (const kinds of ['tcp tcp', 'tcp unix', 'unix tcp'] as const) {
   const [voterKind, guestKind] = kinds.split(' ')
-  test(`without a secret a guest (${guestKind}) of a replica (${voterKind}) is refused on loopback too, unless insecure`, async (t) => {
+  test(`without a secret a guest (${guestKind}) of a replica (${voterKind}) links only with insecure`, async (t) => {
     const directory = temporaryDirectory()
     const addressFor = async (kind: string | undefined, name: string): Promise<string> =>
       kind === 'unix' ? `unix:${join(directory.path, name)}` : `tcp://127.0.0.1:${await freePort()}`
-    for (const insecure of [false, true]) {
+    // Without a secret, a TCP listener exists only with `insecure`.
+    for (const insecure of voterKind === 'unix' ? [false, true] : [true]) {
       const listen = await addressFor(voterKind, '1')
       const address = await addressFor(guestKind, '4')
       const accept = (): undefined => undefined
@@ -260,6 +261,7 @@ for (const kinds of ['tcp tcp', 'tcp unix', 'unix tcp'] as const) {
         accept,
         listen: address,
         peers: new Map([[1, listen]]),
+        insecure: true,
       })
       const [host, guestHost] = [new Recorder(), new Recorder()]
       try {

@@ -2,6 +2,7 @@
 import { NO_SECRET, scripted } from './scripted-network.js'
 import ava from 'ava'
 import type { Member } from '../../../lib/core/protocol/member.js'
+import { SECRET_ADVICE } from '../../../lib/shell/tls/shared-key.js'
 import * as handshake from '../../../lib/shell/transport/handshake.js'
 import { receiptOf } from '../../../lib/shell/transport/parts.js'
 import { probe, readQuestion } from '../../../lib/shell/transport/probe.js'
@@ -45,7 +46,7 @@ test('each fault of a handshake closes its socket, and is reported once with its
   cut.push(null)
   await clock.advance()
   t.deepEqual(news(), [
-    'TLS_MISMATCH: ::ffff:192.0.2.1 uses TLS, but this replica does not',
+    'TLS_MISMATCH: ::ffff:192.0.2.1 uses TLS, but this replica has neither `secret` nor `tls`',
     'FRAME_TRUNCATED: the connection ended inside a handshake message: reset',
     'FRAME_TRUNCATED: the connection ended inside a handshake message: the peer closed its socket',
   ])
@@ -255,7 +256,7 @@ test('a probe returns the descriptor, or says why there is none', async (t) => {
     founders: [1, 2],
     known: ['tcp://b:1'],
   }
-  const options = { asker, secret: NONCE, credentials: undefined, onSocket: () => undefined }
+  const options = { asker, secret: NONCE, encryption: undefined, onSocket: () => undefined }
   const result = async (reply: (question: Buffer) => Uint8Array | Error | undefined) => {
     const probing = probe('tcp://b:1', options)
     const dial = dials.at(-1)!
@@ -287,7 +288,7 @@ test('a probe returns the descriptor, or says why there is none', async (t) => {
   const dropped = transport.probe('tcp://b:1')
   dials.at(-1)?.destroy()
   t.like(await dropped, {
-    failure: `it hung up: it has another \`secret\` or \`tls\`, is still starting, or is no instance. ${handshake.SECRET_ADVICE}`,
+    failure: `it hung up: it has another \`secret\` or \`tls\`, is still starting, or is no instance. ${SECRET_ADVICE}`,
   })
   await clock.msOf(transport.close())
   t.deepEqual(await transport.probe('tcp://b:1'), { failure: 'this replica closes' })

@@ -90,12 +90,15 @@ onUnix('a socket path of more than 100 bytes is refused at once', (t) => {
   t.is(wide.code, 'PATH_TOO_LONG')
 })
 
-test('a TCP listener that others can reach needs a secret or `insecure`', (t) => {
+test('TCP needs a secret or `insecure`, also on loopback', (t) => {
   for (const address of [
     'tcp://0.0.0.0:7001',
     'tcp://10.0.0.1:7001',
     'tcp://[::]:7001',
     'tcp://h:7001',
+    'tcp://127.0.0.1:7001',
+    'tcp://localhost:7001',
+    'tcp://[::1]:7001',
   ]) {
     const error = t.throws(() => create(address), { instanceOf: TransportError })
     t.is(error.code, 'INSECURE_LISTENER')
@@ -103,9 +106,8 @@ test('a TCP listener that others can reach needs a secret or `insecure`', (t) =>
     t.notThrows(() => create(address, { secret: Buffer.from('s') }))
     t.notThrows(() => create(address, { insecure: true }))
   }
-  for (const address of ['tcp://127.0.0.1:7001', 'tcp://localhost:7001', 'tcp://[::1]:7001']) {
-    t.notThrows(() => create(address))
-  }
+  const peers = new Map([[2, 'tcp://127.0.0.1:7001']])
+  t.throws(() => create('unix:/a', { peers }), { code: 'INSECURE_LISTENER' })
 })
 
 inDirectory('the socket is private, and its file is gone after close', async (t, directory) => {
@@ -208,7 +210,7 @@ test('a TCP port in use is a coded error', async (t) => {
   const port = await freePort()
   const owner = createServer()
   await once(owner.listen(port, '127.0.0.1'), 'listening')
-  t.is(await codeOfStart(create(`tcp://127.0.0.1:${port}`)), 'ADDRESS_IN_USE')
+  t.is(await codeOfStart(create(`tcp://127.0.0.1:${port}`, { insecure: true })), 'ADDRESS_IN_USE')
   await new Promise((resolve) => owner.close(resolve))
 })
 

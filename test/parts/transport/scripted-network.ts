@@ -63,6 +63,7 @@ export async function scripted(t: ExecutionContext, options: Partial<SocketTrans
     accept: () => undefined,
     listen: 'tcp://localhost:1',
     peers: new Map([[2, 'tcp://b:1']]),
+    insecure: true,
     ...options,
   })
   t.teardown(() => clock.msOf(transport.close()).then(() => undefined))

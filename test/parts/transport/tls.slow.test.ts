@@ -255,7 +255,7 @@ test('a connection that falls silent before, during or after its TLS handshake i
 test('a member with TLS and one without say so on both sides', async (t) => {
   const nodes = await start(t, { 1: {}, 2: undefined })
   await heard(nodes.get(1)!, /127\.0\.0\.\d does not use TLS, which is required here/)
-  await heard(nodes.get(2)!, /127\.0\.0\.\d uses TLS, but this replica does not/)
+  await heard(nodes.get(2)!, /127\.0\.0\.\d uses TLS, but this replica has neither/)
   for (const { host } of nodes.values()) t.deepEqual(host.links, [])
 })
 

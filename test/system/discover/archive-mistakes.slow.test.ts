@@ -301,7 +301,7 @@ test.serial(
     rmSync(archive, { recursive: true })
     copy(snapshot, archive)
     const warnings = warningsLike(t, /another secret.*rolled back/)
-    t.true((await tokenOf('c', { founders: 1, secret: 'another' })) > lost)
+    t.true((await tokenOf('c', { founders: 1, secret: 'another secret of the test' })) > lost)
     t.is((await warnings()).length, 1)
   },
 )

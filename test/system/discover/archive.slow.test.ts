@@ -137,7 +137,7 @@ test('the last save tolerates a short outage, and another process without the op
   const archive = new DirectoryArchive(dir)
   const options = await service.options('a', { founders: 1 })
   const zk = await service.join({ ...options, archive })
-  const env = { VIVARIUM_SECRET: 'secret' }
+  const env = { VIVARIUM_SECRET: 'the secret of the test' }
   Child.start(t, rootPath('dist/module/cli.js'), ['watch', '/', '--dir', options.dir], { env })
   await eventually('the command has joined', () => zk.replica.status().sessions > 1)
   await zk.create('/last')

@@ -77,7 +77,7 @@ test('commands read, write and back up by the directory of an instance, and a re
   const service = new Service(t)
   const zk = await service.start('a', { founders: 1, name: 'shop' })
   const at = (name: string) => pathOf(service.root, name)
-  writeFileSync(at('secret'), 'secret\n', { mode: 0o600 })
+  writeFileSync(at('secret'), 'the secret of the test\n', { mode: 0o600 })
   const run = async (...words: string[]) => {
     const { code, stdout, stderr } = await vivarium(words)
     return `${code} ${stdout}${stderr}`

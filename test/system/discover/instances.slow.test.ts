@@ -319,13 +319,10 @@ test('the first format of vivarium-instance.json is read, and a newer or damaged
 
 test('instances link with a form of the secret that both know, and name another secret', async (t) => {
   const service = new Service(t)
-  const first = await service.start('a', { ...ALONE, secret: 'secret\n' })
+  const first = await service.start('a', { ...ALONE, secret: 'the secret of the test\n' })
   await votersAre(first, [first, await service.start('b')])
-  const warning = warned(
-    t,
-    new RegExp(`${service.listed[0]}.* \\(it hung up: .* another \`secret\``),
-  )
-  void codeOf(service.start('c', { ...ALONE, secret: 'other' }))
+  const warning = warned(t, new RegExp(`${service.listed[0]}.* \\(it has another secret`))
+  void codeOf(service.start('c', { ...ALONE, secret: 'other secret of the test' }))
   await t.notThrowsAsync(warning)
 })
 

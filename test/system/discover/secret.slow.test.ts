@@ -12,13 +12,22 @@ const ONE = { founders: 1, size: 1 }
 
 test('a command with both secrets writes while the leader has only the old one', async (t) => {
   const service = new Service(t)
-  const leader = await service.start('a', { ...ONE, secret: 'old' })
-  await service.start('b', { ...ONE, secret: 'new', acceptSecret: 'old' })
+  const leader = await service.start('a', { ...ONE, secret: 'old secret of the test' })
+  await service.start('b', {
+    ...ONE,
+    secret: 'new secret of the test',
+    acceptSecret: 'old secret of the test',
+  })
   const at = (name: string): string => join(service.root, name)
-  for (const name of ['old', 'new']) writeFileSync(at(name), `${name}\n`, { mode: 0o600 })
+  for (const name of ['old', 'new'])
+    writeFileSync(at(name), `${name} secret of the test\n`, { mode: 0o600 })
   const files = ['--secret-file', at('new'), '--accept-secret-file', at('old')]
   t.like(await vivarium(['create', '/files', '--dir', at('b'), ...files]), { code: 0 })
-  const env = { ...process.env, VIVARIUM_SECRET: 'new', VIVARIUM_ACCEPT_SECRET: 'old' }
+  const env = {
+    ...process.env,
+    VIVARIUM_SECRET: 'new secret of the test',
+    VIVARIUM_ACCEPT_SECRET: 'old secret of the test',
+  }
   const words = [rootPath('dist/module/cli.js'), 'create', '/variables', '--dir', at('b')]
   await promisify(execFile)(process.execPath, words, { env })
   await leader.sync()
@@ -29,10 +38,14 @@ test('a command with both secrets writes while the leader has only the old one',
 
 test('an instance with only the new secret is told the way, and joins by it', async (t) => {
   const service = new Service(t)
-  await (await service.start('a', { ...ONE, secret: 'old' })).create('/kept')
+  await (await service.start('a', { ...ONE, secret: 'old secret of the test' })).create('/kept')
   const warnings = warningsLike(t, /VIVARIUM_ACCEPT_SECRET/)
-  void service.start('b', { ...ONE, secret: 'new' }).catch(() => undefined)
+  void service.start('b', { ...ONE, secret: 'new secret of the test' }).catch(() => undefined)
   await eventually('a warning names the variable', async () => (await warnings()).length > 0)
-  const next = await service.start('c', { ...ONE, secret: 'new', acceptSecret: 'old' })
+  const next = await service.start('c', {
+    ...ONE,
+    secret: 'new secret of the test',
+    acceptSecret: 'old secret of the test',
+  })
   t.truthy(await next.exists('/kept'))
 })

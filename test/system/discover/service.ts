@@ -24,7 +24,13 @@ export class Service {
     const listen = `127.0.0.1:${await freePorts(1)}`
     this.listed.push(listen)
     const discover = () => this.listed
-    return { dir: pathOf(this.root, name), discover, listen, secret: 'secret', ...more }
+    return {
+      dir: pathOf(this.root, name),
+      discover,
+      listen,
+      secret: 'the secret of the test',
+      ...more,
+    }
   }
 
   async start(name: string, more: Partial<JoinOptions> = {}): Promise<Session> {

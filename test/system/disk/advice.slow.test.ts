@@ -318,10 +318,10 @@ test('the interrupted recovery of an earlier release is not taken for a restore'
   assertKept(t, await open(t, { dir: `${dir}.new` }))
 })
 
-test('with strict addresses a running member gets no other address, and one that is moved first gets its new one', async (t) => {
+test('a running member gets no other address, and one that is moved first gets its new one', async (t) => {
   const ground = listed(t)
   const { addressOf, optionsOf } = ground
-  const first = await open(t, { ...optionsOf(1, [1]), strictAddresses: true })
+  const first = await open(t, optionsOf(1, [1]))
   const [, third] = await grow(t, ground)
   for (const id of [1, 3]) {
     const refused = first.replica.reconfigure({ add: { [id]: addressOf(9) } })
@@ -330,16 +330,6 @@ test('with strict addresses a running member gets no other address, and one that
   await third.close()
   await eventually('its link has ended', () => !first.replica.status().connected.includes(3))
   await first.replica.reconfigure({ add: { 3: addressOf(9) } })
-  assertKept(t, await open(t, { ...optionsOf(3, [1]), listen: addressOf(9) }))
-})
-
-test('a running member can get a wrong address, its own again, and the one at which it starts next', async (t) => {
-  const ground = listed(t)
-  const { addressOf, optionsOf } = ground
-  const first = await open(t, optionsOf(1, [1]))
-  const [, third] = await grow(t, ground)
-  for (const place of [8, 3, 9]) await first.replica.reconfigure({ add: { 3: addressOf(place) } })
-  await third.close()
   assertKept(t, await open(t, { ...optionsOf(3, [1]), listen: addressOf(9) }))
 })
 

@@ -74,7 +74,7 @@ const DEPLOYMENTS: Record<string, Deployment> = {
         discover: [listen],
         founders: 1,
         listen,
-        secret: 'secret',
+        secret: 'the secret of the test',
       }
       return [options, options]
     },

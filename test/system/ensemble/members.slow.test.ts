@@ -165,7 +165,7 @@ test('three processes of one machine become three machines with two processes ea
       listen: addressOf(id),
       peers,
       observer: id > 1,
-      secret: 'shared',
+      secret: 'the secret of the test',
     })
   const apart = [await begin(1), await begin(2), await begin(3)]
   await apart[0]!.call('reconfigure', { add: { 2: addressOf(2), 3: addressOf(3) } })
@@ -201,7 +201,13 @@ test('new processes of a listed member wait until those that share its directory
   const dir = temporaryDirectory(t)
   const [port] = [await freePorts(1)]
   const address = `tcp://127.0.0.1:${port}`
-  const options = { dir, id: 1, listen: address, peers: { 1: address }, secret: 'shared' }
+  const options = {
+    dir,
+    id: 1,
+    listen: address,
+    peers: { 1: address },
+    secret: 'the secret of the test',
+  }
   const old = [await Remote.join(t, { dir }), await Remote.join(t, { dir })]
   await old[0]!.call('create', '/kept', 'kept')
   const joining = [1, 2].map(() => Remote.join(t, options))

@@ -84,7 +84,7 @@ test.serial('an observer over TCP needs the secret', async (t) => {
   await Remote.join(t, { dir: `${dir}/1`, id: 1, listen: peers[1], peers, secret })
   const options = { id: 2, listen: `tcp://127.0.0.1:${port + 1}`, peers, observer: true }
   const stranger = Remote.start(t)
-  const joining = stranger.join({ ...options, dir: `${dir}/2` })
+  const joining = stranger.join({ ...options, dir: `${dir}/2`, insecure: true })
   const observer = await Remote.join(t, {
     ...options,
     dir: `${dir}/3`,

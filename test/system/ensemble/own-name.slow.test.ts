@@ -37,7 +37,11 @@ async function machines(t: ExecutionContext): Promise<Start> {
     const enter = ['nsenter', '-U', '-n', '--preserve-credentials', '-t', String(holder.pid)]
     const mount = `mount --bind '${root}/hosts${machine}' /etc/hosts && exec "$0" "$@"`
     const remote = Remote.start(t, { wrapper: [...enter, 'unshare', '-m', 'sh', '-c', mount] })
-    const joined = remote.join({ dir: join(root, String(machine)), secret: 's', ...options })
+    const joined = remote.join({
+      dir: join(root, String(machine)),
+      secret: 'the secret of the test',
+      ...options,
+    })
     // A process that waits is killed before it has joined.
     joined.catch(() => undefined)
     return { remote, joined }

@@ -66,7 +66,7 @@ for (const [uid, mode] of [
 test('a listed member starts although a killed process has left a socket of root', async (t) => {
   const dir = directory(t)
   const listen = `tcp://127.0.0.1:${await freePorts(1)}`
-  const options = { dir, id: 1, listen, peers: { 1: listen } }
+  const options = { dir, id: 1, listen, peers: { 1: listen }, secret: 'the secret of the test' }
   const first = await Remote.join(t, options, SERVICE)
   await first.call('create', '/a', 'kept')
   await first.kill()

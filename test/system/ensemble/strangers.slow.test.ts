@@ -126,7 +126,11 @@ test('a directory of another cluster is refused with its name, and does not dist
 })
 
 const MISFITS: readonly [string, (options: JoinOptions) => JoinOptions, RegExp][] = [
-  ['another secret', (options) => ({ ...options, secret: 'wrong' }), /refused: .*secret|proof/],
+  [
+    'another secret',
+    (options) => ({ ...options, secret: 'wrong secret of the test' }),
+    /refused: .*secret|proof/,
+  ],
   [
     'another list of peers',
     (options) => ({ ...options, peers: { ...options.peers, 4: 'unix:/nowhere' } }),
@@ -140,13 +144,17 @@ for (const [what, change, reason] of MISFITS) {
     const two = await Promise.all(
       [1, 2].map(async (id) => {
         const remote = Remote.start(t)
-        await remote.join({ ...listed(dir, id), secret: 'right', readWithoutLeader: true })
+        await remote.join({
+          ...listed(dir, id),
+          secret: 'right secret of the test',
+          readWithoutLeader: true,
+        })
         return remote
       }),
     )
     const misfit = Remote.start(t)
     await misfit.join({
-      ...change({ ...listed(dir, 3), secret: 'right' }),
+      ...change({ ...listed(dir, 3), secret: 'right secret of the test' }),
       readWithoutLeader: true,
     })
     await eventually('it says why it waits', async () => {

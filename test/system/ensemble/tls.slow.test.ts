@@ -93,7 +93,13 @@ test('while plain links are allowed, members without TLS take part', async (t) =
   const address = (id: number): string => `tcp://${hostOf(id)}:${port}`
   const peers = { 1: address(1), 2: address(2), 3: address(3) }
   const optionsOf = (id: number): JoinOptions => {
-    return { dir: joinPaths(dir, String(id)), id, listen: address(id), peers, secret: 'shared' }
+    return {
+      dir: joinPaths(dir, String(id)),
+      id,
+      listen: address(id),
+      peers,
+      secret: 'the secret of the test',
+    }
   }
   const tls = { ...certificateOf(1), ca: authority.ca, allowPlain: true }
   const sessions = await Promise.all([

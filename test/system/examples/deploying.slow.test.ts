@@ -150,7 +150,7 @@ test.serial(
         PORT: String(port + 3 * id + 1),
         VIVARIUM_ID: String(id),
         VIVARIUM_PEERS: JSON.stringify(peers),
-        VIVARIUM_SECRET: 'secret',
+        VIVARIUM_SECRET: 'the secret of the test',
       }
       return Child.start(t, program, [], { cwd: dirs[id - 1] ?? '', env })
     }
@@ -203,7 +203,7 @@ test.serial('the service is a client of three servers, and outlasts one of them'
   t.timeout(4 * MINUTES)
   const port = await freePorts(10)
   const cwd = application(t, port + 8)
-  writeFileSync(join(cwd, 'secret'), 'secret\n')
+  writeFileSync(join(cwd, 'secret'), 'the secret of the test\n')
   const logins = /```\n(Server \{[^]*?)```/.exec(PAGE)?.[1] ?? ''
   writeFileSync(join(cwd, 'logins'), logins, { mode: 0o600 })
   const local = (block: string): string =>

@@ -28,7 +28,9 @@ test('a service follows one configuration, and its job passes on when its proces
   const dir = await mkdtemp(join(tmpdir(), 'vivarium-service-'))
   const port = String(await freePorts(3))
   const start = (id: number): Program =>
-    new Program(join(built, 'service.js'), [String(id), dir, port], dir)
+    new Program(join(built, 'service.js'), [String(id), dir, port], dir, {
+      VIVARIUM_SECRET: 'the secret of the test',
+    })
   const services = [1, 2, 3].map(start)
   t.teardown(async () => {
     for (const service of services) service.kill('SIGKILL')

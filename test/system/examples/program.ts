@@ -16,8 +16,9 @@ export class Program {
   readonly #lines: string[] = []
   readonly #waiting = new Set<() => void>()
 
-  constructor(entry: string, args: readonly string[], cwd: string) {
-    this.#child = spawn(process.execPath, [entry, ...args], { cwd })
+  constructor(entry: string, args: readonly string[], cwd: string, variables = {}) {
+    const env = { ...process.env, ...variables }
+    this.#child = spawn(process.execPath, [entry, ...args], { cwd, env })
     for (const stream of [this.#child.stdout, this.#child.stderr]) {
       if (stream === null) continue
       createInterface({ input: stream }).on('line', (line) => {

@@ -390,6 +390,12 @@ export class Rounds {
     const addressOf = (to: number): string =>
       to === id ? listen : `tcp://127.0.0.1:${this.#linePort(id, to)}`
     const peers = Object.fromEntries(MEMBERS.map((to) => [to, addressOf(to)]))
-    return { dir: join(this.#ground.disk, `member-${id}`), id, listen, peers }
+    return {
+      dir: join(this.#ground.disk, `member-${id}`),
+      id,
+      listen,
+      peers,
+      secret: 'the secret of the test',
+    }
   }
 }

@@ -36,7 +36,7 @@ async function cutOff(t: ExecutionContext, command: readonly string[]): Promise<
 }
 
 test.serial('at a gateway, `held` is false before another process gets the lock', (t) =>
-  cutOff(t, [process.execPath, rootPath('dist/module/cli.js'), 'serve']),
+  cutOff(t, [process.execPath, rootPath('dist/module/cli.js'), 'serve', '--insecure']),
 )
 
 const withApache = zooKeeperMissing() === undefined ? test.serial : test.serial.skip

@@ -7,7 +7,8 @@ import { Remote } from '../remote.js'
 import { eventually, freePorts, temporaryDirectory } from '../../support.js'
 
 /** The options of each of three machines. */
-async function machines(t: ExecutionContext, secret?: string): Promise<JoinOptions[]> {
+async function machines(t: ExecutionContext): Promise<JoinOptions[]> {
+  const secret = 'the secret of the test'
   const dir = temporaryDirectory(t)
   const port = await freePorts(3)
   const peers = Object.fromEntries([1, 2, 3].map((id) => [id, `tcp://127.0.0.1:${port + id - 1}`]))
@@ -25,7 +26,7 @@ async function votesOf(remote: Remote): Promise<number[]> {
 test.serial(
   'each member is replaced while writes go on: the new process first, then the old one ends',
   async (t) => {
-    const options = await machines(t, 'secret')
+    const options = await machines(t)
     const old = await Promise.all(options.map((each) => Remote.join(t, each)))
     const writer = await Remote.join(t, options[0]!)
     t.like(await writer.call('status'), { role: 'observing', voter: false, voters: [1, 2, 3] })
@@ -54,7 +55,7 @@ test.serial(
 test.serial(
   'another process on the same machine hosts a killed member until a new process starts',
   async (t) => {
-    const options = await machines(t, 'secret')
+    const options = await machines(t)
     const members = await Promise.all(options.map((each) => Remote.join(t, each)))
     const beside = await Promise.all(options.slice(0, 2).map((each) => Remote.join(t, each)))
     // Two of three voters die, so a quorum needs the other processes on their machines.
@@ -73,15 +74,16 @@ test.serial(
 )
 
 test.serial('a process that cannot observe joins when the one before it ends', async (t) => {
-  const options = await machines(t)
-  const old = await Promise.all(options.map((each) => Remote.join(t, each)))
+  const [first] = await machines(t)
+  const options = { ...first!, peers: { 1: first!.listen! } }
+  const old = await Remote.join(t, options)
   const next = Remote.start(t)
-  const joined = next.join(options[0]!)
+  const joined = next.join({ ...options, secret: 'another secret of the test' })
   await eventually('it says what it waits for', () =>
     /joins when the other process ends/.test(next.output),
   )
   t.is(next.id, 0)
-  await old[0]!.kill()
+  await old.kill()
   await joined
   t.is(next.id, 1)
 })

@@ -95,7 +95,7 @@ test('an aborted join disturbs no other', async (t) => {
 test('a join with other options for the replica is refused, and names the option', async (t) => {
   const dir = temporaryDirectory(t)
   const zk = await joined(t, { dir })
-  for (const other of [{ size: 3 }, { secret: 'hidden' }, { observer: true }]) {
+  for (const other of [{ size: 3 }, { secret: 'hidden secret of the test' }, { observer: true }]) {
     const message = new RegExp(`another value of the option '${Object.keys(other).join()}':[^']*$`)
     await t.throwsAsync(join({ dir, ...other }), { code: 'SLOT_TAKEN', message })
   }
@@ -106,7 +106,9 @@ test('a join with other options for the replica is refused, and names the option
 test('a join with other options is refused while the first waits, but not after its abort', async (t) => {
   const dir = temporaryDirectory(t)
   const stop = new AbortController()
-  const first = t.throwsAsync(join({ dir, size: 3, secret: 'old', signal: stop.signal }))
+  const first = t.throwsAsync(
+    join({ dir, size: 3, secret: 'old secret of the test', signal: stop.signal }),
+  )
   await t.throwsAsync(join({ dir, size: 3, readWithoutLeader: true }), { code: 'SLOT_TAKEN' })
   stop.abort(new Error('stopped'))
   await joined(t, { dir, size: 3, readWithoutLeader: true })

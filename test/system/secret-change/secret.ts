@@ -9,9 +9,9 @@ import { HANG_MS, Member } from './member.js'
 
 type Version = Pick<JoinOptions, 'secret' | 'acceptSecret'>
 
-const OLD: Version = { secret: 'old' }
-const BOTH: Version = { secret: 'new', acceptSecret: 'old\n' }
-const NEW: Version = { secret: 'new' }
+const OLD: Version = { secret: 'old secret of the test' }
+const BOTH: Version = { secret: 'new secret of the test', acceptSecret: 'old secret of the test\n' }
+const NEW: Version = { secret: 'new secret of the test' }
 
 /** Returns the options of the n-th process, from 0 on. It replaces the process n - 3. */
 type PlaceOf = (n: number, root: string, port: number) => JoinOptions

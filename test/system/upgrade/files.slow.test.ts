@@ -50,7 +50,7 @@ test('an upgrade keeps the data, locks the last release out, and a backup leads 
 test("the last release refuses a listed member's directory, and a recovered one", async (t) => {
   const [dir, shared] = [temporaryDirectory(t), temporaryDirectory(t)]
   const listen = `tcp://127.0.0.1:${await freePorts(1)}`
-  const listed = { dir, id: 1, listen, peers: { 1: listen } }
+  const listed = { dir, id: 1, listen, peers: { 1: listen }, secret: 'the secret of the test' }
   await stop(await serve(t, NEW, listed))
   const old = [await serve(t, OLD, { dir: shared }), await serve(t, OLD, { dir: shared })]
   await stop(...old)
