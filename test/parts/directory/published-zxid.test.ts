@@ -132,6 +132,14 @@ test.serial('a writer throws if an outdated zxid stays in the file', async (t) =
   t.throws(() => writer.write(6), { code: 'EIO' })
 })
 
+test.serial('a writer makes no file on a file system where nobody reads it', async (t) => {
+  const dir = temporaryDirectory(t)
+  const NFS = 0x69_69
+  replace(t, fs, 'statfsSync', () => ({ type: NFS }))
+  ;(await voterOf(t, dir, 7)).write(5)
+  t.deepEqual(readdirSync(dir), ['1.sock'])
+})
+
 test('a writer makes no file without a zxid or a socket, and follows no link', async (t) => {
   const dir = temporaryDirectory(t)
   const writer = await voterOf(t, dir, 7)

@@ -19,6 +19,7 @@ const TRIALS = [
   'shared,quick,restart,write,N.db.witness,1,EDQUOT,lasting',
   'shared,quick,writes,sync,N.db-wal,1,EIO,lasting',
   'shared,quick,writes,write,N.db-wal,2,ENOSPC,lasting',
+  'shared,quick,writes,write,N.zxid,1,ENOSPC,outage',
   'shared,slow,writes,sync,N.db-wal,1,EIO,once',
   'shared,slow,writes,sync,N.db-wal,2,EIO-cached,once',
   'shared,quick,checkpoint,sync,N.db,1,EIO,once',

@@ -3,7 +3,8 @@
  *
  * - Its process lives, and no call hangs.
  * - Only a start, a backup, a restore and `close` may reject, with a code and the cause.
- * - When the fault has ended, the replica takes writes again by itself.
+ * - When the fault has ended, the replica takes writes again by itself. But one that can neither
+ *   update nor withdraw its published zxid must stop, and reject its calls.
  * - It has no more files, sockets and watches than without the fault, and none after `close`.
  * - Its database is intact and has every resolved write, also after the bytes of failed syncs have
  *   left the cache. A backup that has resolved is intact.
@@ -82,7 +83,8 @@ export class Trial {
       await this.#run(usual)
       violation = this.#poorError
     } catch (error) {
-      violation = (error as Error).message
+      const mustStop = error instanceof Rejection && this.hasCalled(/^!truncate N.zxid/)
+      violation = mustStop ? undefined : (error as Error).message
       await lane.kill()
     }
     return {
