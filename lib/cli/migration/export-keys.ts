@@ -1,6 +1,6 @@
 /**
- * Turns the znodes of a store or rate limiter into one checkpoint, for `vivarium export`. A TTL in a
- * batch counts from the creation of the batch's znode, so it would begin again with an import. A
+ * Turns the znodes of a store or rate limiter into one checkpoint, for `vivarium export`. A TTL in
+ * a batch counts from the creation of the batch's znode, so it would begin again with an import. A
  * checkpoint has the time at which each key expires. recipes/store/key-znodes.ts has the format.
  */
 import { nameOf, parentOf } from '../../core/protocol/path.js'

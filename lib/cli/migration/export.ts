@@ -1,8 +1,8 @@
 /**
- * `vivarium export`: prints a subtree as JSON Lines: a header, the znodes, parents first, and an end
- * line, which a failed export lacks. export-format.ts defines the fields, and `vivarium import` reads
- * them. Ephemeral znodes and `/zookeeper` are omitted. `--plain` also omits versions, sequence
- * counters, quotas and due times.
+ * `vivarium export`: prints a subtree as JSON Lines: a header, the znodes, parents first, and an
+ * end line, which a failed export lacks. export-format.ts defines the fields, and `vivarium import`
+ * reads them. Ephemeral znodes and `/zookeeper` are omitted. `--plain` also omits versions,
+ * sequence counters, quotas and due times.
  */
 import { isUtf8 } from 'node:buffer'
 import { queueOfSchedule } from '../../admin/queue-paths.js'

@@ -10,8 +10,8 @@ import type { ImportZnode, Scan } from './import-scan.js'
 import { hasKeys, isOrderedByCreation, itemAt } from './recipe-times.js'
 
 /**
- * Refuses to overwrite a job, and to mix the znodes of two stores or rate limiters, of which only the
- * newest checkpoint would count. What an earlier import of the same file has left is no conflict.
+ * Refuses to overwrite a job, and to mix the znodes of two stores or rate limiters, of which only
+ * the newest checkpoint would count. What an import of the same file has left is no conflict.
  *
  * @throws Failure NOT_EMPTY.
  */

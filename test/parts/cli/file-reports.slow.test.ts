@@ -17,6 +17,7 @@ import { temporaryDirectory } from '../../support.js'
 import { onUnix } from '../../systems.js'
 
 const test = onUnix.serial
+const NONE = { 'after-token': 'none' }
 const hex = (zxid = NaN): string => `0x${zxid.toString(16)}`
 const squeezed = (texts: string[]): string => texts.join('').replaceAll(/ +/g, ' ')
 
@@ -50,7 +51,7 @@ test('`backup` updates its progress five times a second, and a signal leaves no 
   let onChunk = (): unknown => undefined
   const replica = {
     id: 4,
-    ask: async () => ({ status: { state: { zxid: 1 } } }),
+    ask: async () => ({ status: { state: { zxid: 1 } }, synced: 1 }),
     async *backup() {
       const chunks = [sent.subarray(0, 1), sent.subarray(1, 2), sent.subarray(2)]
       for (const [index, ms] of [0, 199, 1].entries()) {
@@ -86,18 +87,18 @@ test('`restore` describes the backup and the new ensemble, and `recover` warns',
     squeezed(await stage.finished((output) => command(flags, [file], output), isJson))
   t.is(await run(restoreBackup, { check: true }), `${described}0`)
   const dir = `${root}/three`
-  const text = await run(restoreBackup, { dir, voters: '3, 1,2' })
+  const text = await run(restoreBackup, { ...NONE, dir, voters: '3, 1,2' })
   const [first] = await inspectFiles(dir)
   const tokens = /^tokens above \d{10,}\n/m
   t.is(
     text.replace(tokens, 'T\n'),
     `${described}new cluster ${first?.cluster}\nvoters 1, 2, 3\nT\n0`,
   )
-  const json = await run(restoreBackup, { dir: `${root}/two`, size: '2' }, true)
+  const json = await run(restoreBackup, { ...NONE, dir: `${root}/two`, size: '2' }, true)
   t.like(JSON.parse(json.slice(0, -1)), { dir: `${root}/two`, voterIds: [1, 2] })
   t.regex(await run(writeBackup, { dir, id: '2' }), /^read from replica 2, which does not run$/m)
   t.regex(
-    await run(recoverMember, { dir, id: '1', lost: '2,3', yes: true }),
+    await run(recoverMember, { ...NONE, dir, id: '1', lost: '2,3', yes: true }),
     /^only voter 1\nnew cluster \S+\nnewest txn 0x\w+\nznodes \d+\ntokens above \d+\nformer files \S+\n\nWrites that only the lost members had are gone, [^]+ add it\.\n0$/,
   )
 })
@@ -105,7 +106,7 @@ test('`restore` describes the backup and the new ensemble, and `recover` warns',
 test('`inspect` prints each replica with its snapshots, and --id chooses one', async (t) => {
   const { root, file, stage } = await files(t)
   const dir = `${root}/two`
-  await stage.finished((output) => restoreBackup({ dir, size: '2' }, [file], output))
+  await stage.finished((output) => restoreBackup({ ...NONE, dir, size: '2' }, [file], output))
   const run = (flags: Flags) => stage.finished((output) => inspect({ dir, ...flags }, output))
   const [first = '', second = '', end] = await run({})
   t.deepEqual([first.slice(0, 10), second.slice(0, 11), end], ['replica 1:', '\nreplica 2:', '0'])

@@ -44,6 +44,26 @@ test.serial('an imported store has its keys, which expire at their original time
   t.is(await copy.get('lasting'), 3)
 })
 
+test.serial(
+  'a whole service is imported into a new one, where its limits still hold',
+  async (t) => {
+    const [from, to] = [await start(t), await start(t)]
+    const limitOf = ({ shared }: typeof from) =>
+      shared.limit('logins', { limit: 1, interval: 3_600_000 })
+    await limitOf(from).consume('ann')
+    await from.shared.lock('payouts', () => undefined)
+    await from.shared.queue('mails').put('hello', { delay: 3_600_000 })
+    const file = await exportOf(t, from.dir, '/')
+    const { code, stderr } = await vivarium(
+      ['import', '--raise-existing', '--dir', to.dir, '/'],
+      file,
+    )
+    t.is(code, 0, stderr)
+    t.like(await limitOf(to).consume('ann'), { allowed: false })
+    t.like(await limitOf(to).consume('bob'), { allowed: true })
+  },
+)
+
 test.serial('an import overwrites neither the keys of a store nor a job', async (t) => {
   const [from, to] = [await start(t), await start(t)]
   for (const [{ shared }, owner] of [

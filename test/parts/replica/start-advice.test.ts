@@ -94,7 +94,7 @@ test('a loss names the files that show it, and a command that fits them', (t) =>
     [[older, slot(2)], { ...INSTANCE, isInstance: true }, backup],
     [[slot(INSTANCE_ID_MIN)], {}, backup],
     [[slot(2, { voterIds: [2] })], {}, backup],
-    [[slot(2, { voterIds: [1, 2, 3] })], {}, /--id 2 --lost 1,3`/],
+    [[slot(2, { voterIds: [1, 2, 3] })], {}, /--id 2 --lost 1,3 --after-token N`/],
     [
       [trace(1)],
       { ...two, rescued: ['a'] },

@@ -283,8 +283,8 @@ test('a backup does not replace a file of another kind', async (t) => {
       const error = await t.throwsAsync(backup(from, place), { code: 'STORAGE' })
       t.true(error?.message.startsWith(`${place} exists and is not a backup`))
     }
-    await backup(from, file)
   }
+  await backup(path(dir, 'old'), file)
   t.true(readFileSync(database).equals(before))
   t.notDeepEqual(readFileSync(file), bytes)
 })

@@ -46,8 +46,10 @@ test('nothing is restored or recovered without a token or `none`', async (t) => 
     t.is(code, 2)
     t.regex(stderr, /--after-token N .* --after-token none/)
   }
-  for (const options of [undefined, {}])
-    await t.throwsAsync(restore(file, other, options as never), { message: /'afterToken' must be/ })
+  for (const options of [undefined, {}]) {
+    // @ts-expect-error The token is missing.
+    await t.throwsAsync(restore(file, other, options), { message: /'afterToken' must be/ })
+  }
   t.false(existsSync(other))
 })
 
