@@ -4,8 +4,8 @@
  * routes requests; replica-pages.ts and client-pages.ts have the routes.
  *
  * Every HTTP client that can reach the server gets health and metrics. The other responses contain
- * names of znodes and members, so they need the token or, if no token is set, a client on this
- * machine (guard.ts). The metrics name individual queues only to such authorized clients.
+ * names of znodes and members, so they need the token (guard.ts). The metrics name individual
+ * queues only to clients that send it.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { badArguments, checkBoolean, checkOptions, describe } from '../app/api/arguments.js'
@@ -19,6 +19,7 @@ import { clientPages } from './client-pages.js'
 import { refusedClient, refusedMethod } from './guard.js'
 import type { Pages } from './pages.js'
 import { replicaPages } from './replica-pages.js'
+import { directoryTokenOf } from './token.js'
 
 /** The options of {@link admin}. */
 export interface AdminOptions {
@@ -39,19 +40,19 @@ export interface AdminOptions {
    * console's static files need no token, but only requests with the token get metrics with the
    * label `queue`. The token must not be empty. White space around it is ignored.
    *
-   * Without a token, only requests from this machine, with `localhost` or a loopback address as
-   * their `Host`, are authorized. Always set a token behind a reverse proxy, which can make every
-   * request look local. The handler encrypts nothing, so use TLS too.
+   * Without this option, the handler uses a random token, which all processes of the data directory
+   * share in its file `console.token`. `vivarium console` prints an address that contains it. A
+   * client has no directory, so it refuses `/status` until it gets a token. The handler encrypts
+   * nothing, so use TLS if other machines connect.
    *
    * @default The environment variable `VIVARIUM_TOKEN` if `admin` gets the result of `open`;
-   *   otherwise none.
+   *   otherwise the token of the directory.
    */
   readonly token?: string | undefined
   /**
    * Lets the console create, change and delete znodes, pause and resume queues, retry and delete
    * jobs and dead letters, run schedules, and reset rate limits. The console has the permissions of
-   * the session that was passed to {@link admin}. Without `token`, every user of this machine can
-   * then write.
+   * the session that was passed to {@link admin}.
    *
    * @default false
    */
@@ -106,7 +107,7 @@ const READS = ['GET', 'HEAD']
  *   znodes.
  *
  * Health checks and metrics are open to everybody who can reach the server. `/status` and the
- * console are served only to this machine, unless {@link AdminOptions.token} is set.
+ * console's data need the {@link AdminOptions.token | token}.
  *
  * If `open` has connected as a client, the process has no replica. There is then no console,
  * `/status` is short, and the metrics are only `vivarium_established` and those of jobs, queues and
@@ -145,7 +146,7 @@ export function admin(from: SharedSource, options?: AdminOptions): AdminHandler
  * opens no port itself. One handler is enough for all sessions of a process.
  *
  * Health checks and metrics are open to everybody who can reach the server. `/status` and the
- * console are served only to this machine, unless {@link AdminOptions.token} is set.
+ * console's data need the {@link AdminOptions.token | token}.
  *
  * @param from The session whose permissions the console has. Pass the session itself, not a
  *   namespace of it. If the session expires, the console opens another with the same identities.
@@ -157,18 +158,19 @@ export function admin(from: SharedSource | WithReplica, options: AdminOptions = 
   checkOptions(options, { path: true, token: true, write: true })
   const service = serviceOf(from)
   checkSameVersion(service?.session ?? from)
-  const { path = '', token = service?.token, write = false } = options
-  for (const [name, value] of Object.entries({ path, token })) {
+  const { path = '', token: given = service?.token, write = false } = options
+  for (const [name, value] of Object.entries({ path, token: given })) {
     if (value === undefined || typeof value === 'string') continue
     throw badArguments(`option '${name}' must be a string, not ${describe(value)}`)
   }
-  if (token?.trim() === '') throw badArguments(`option 'token' must not be empty`)
+  if (given?.trim() === '') throw badArguments(`option 'token' must not be empty`)
   checkBoolean('write', write)
   const prefix = prefixOf(path)
-  const pages =
-    service?.session.hasWholeTree === false
-      ? clientPages(service.session, token)
-      : replicaPages((service?.session ?? from) as WithReplica, { token, write })
+  const client = service?.session.hasWholeTree === false ? service.session : undefined
+  const member = (service?.session ?? from) as WithReplica
+  const token =
+    given === undefined && client === undefined ? directoryTokenOf(member.replica) : () => given
+  const pages = client ? clientPages(client, token) : replicaPages(member, { token, write })
   const answerTo = (
     name: string,
     request: IncomingMessage,

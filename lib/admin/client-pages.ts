@@ -13,7 +13,7 @@ import { fetchCounts, fetchOldestAgeMs } from '../recipes/queue/index/item-scan.
 import { expiryMetricsOf } from '../app/api/expiry-watch.js'
 import { READ_REFUSED, ignoring } from '../app/api/ignored-errors.js'
 import { JSON_TYPE } from './answer.js'
-import { refusedClient } from './guard.js'
+import { hasToken } from './guard.js'
 import { JobMetrics } from './job-metrics.js'
 import { metricsAnswer, metricsLines } from './metrics-text.js'
 import { health } from './pages.js'
@@ -24,6 +24,7 @@ import type { QueueSummary } from './queue-metrics.js'
 import type { QueueFigures } from './queue-tally.js'
 import { NAMED_MAX, SCHEDULES, fetchSchedule, scheduleLines } from './schedule-metrics.js'
 import type { ScheduleFigures } from './schedule-metrics.js'
+import type { Token } from './token.js'
 
 const QUEUES = '/queues'
 /**
@@ -38,7 +39,7 @@ const READ_TIMEOUT_MS = 5000
 const READ_CONCURRENCY = 8
 const NO_CONSOLE = 'this process is a client, and only a replica has the console\n'
 
-export function clientPages(session: Coordinator, token: string | undefined): Pages {
+export function clientPages(session: Coordinator, token: Token): Pages {
   const jobs = new JobMetrics(session.scope.prefix)
   let reading: Promise<[QueueSummary | undefined, ScheduleFigures[] | undefined]> | undefined
   return {
@@ -55,15 +56,16 @@ export function clientPages(session: Coordinator, token: string | undefined): Pa
           fetchAll(session, SCHEDULES, fetchSchedule, NAMED_MAX),
         ]).finally(() => (reading = undefined))
         const [summary, schedules = []] = await reading
-        const withPaths = refusedClient(request, token) === undefined
+        const isAuthorized = hasToken(request, token)
+        const isNamed = (): boolean => isAuthorized
         const metrics = {
           established: Number(session.state === 'connected'),
           ...expiryMetricsOf(session.origin?.tlsExpiryMs?.()),
         }
         return metricsAnswer([
-          ...metricsLines([{ metrics, jobs: jobs.figures() }], withPaths),
-          ...(summary === undefined ? [] : queueLines(summary, withPaths)),
-          ...scheduleLines(schedules, withPaths),
+          ...metricsLines([{ metrics, jobs: jobs.figures() }], isNamed),
+          ...(summary === undefined ? [] : queueLines(summary, isNamed)),
+          ...scheduleLines(schedules, isNamed),
         ])
       },
     },

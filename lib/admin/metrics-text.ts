@@ -85,7 +85,8 @@ const METRICS: Readonly<Record<string, readonly [name: string, kind: Kind, help:
   reloads: ['reloads_total', 'counter', 'Times that the replica loaded its disk again.'],
   refills: ['refills_total', 'counter', 'Reloads after which a leader had to replace the state.'],
   fsyncs: ['fsyncs_total', 'counter', 'Transactions written to the disk.'],
-  fsyncMs: ['fsync_seconds_total', 'counter', 'Time that all disk transactions took.'],
+  // OpenMetrics would put `fsync_seconds_total` into the family of the histogram `fsync_seconds`.
+  fsyncMs: ['disk_seconds_total', 'counter', 'Time that all disk transactions took.'],
   fsyncMsMax: ['fsync_seconds_max', 'gauge', 'Time that the slowest disk transaction took.'],
   diskSlow: ['disk_slow', 'gauge', '1 while the disk of this replica is slow.'],
   databaseBytes: ['database_bytes', 'gauge', 'Size of the database file.'],
@@ -138,6 +139,9 @@ export interface Figures {
   readonly jobs?: JobFigures | undefined
 }
 
+/** True if the client may see this path, so that its queue or schedule can have its own series. */
+export type IsNamed = (path: string) => boolean
+
 export function metricsAnswer(lines: readonly string[]): Answer {
   return { status: 200, type: PROMETHEUS, body: `${lines.join('\n')}\n` }
 }
@@ -145,15 +149,13 @@ export function metricsAnswer(lines: readonly string[]): Answer {
 /**
  * Returns one line for each metric of each member. Help and type come once before the lines of a
  * metric.
- *
- * @param withPaths If false, no queue has its own series.
  */
-export function metricsLines(members: readonly Figures[], withPaths: boolean): string[] {
+export function metricsLines(members: readonly Figures[], isNamed: IsNamed): string[] {
   const ofJobs =
     (of: (series: JobSeries) => readonly Sample[]): Samples =>
     ({ jobs }) => {
       if (jobs === undefined) return []
-      return (withPaths ? jobs.byQueue : [jobs.all]).flatMap((one) => withQueue(of(one), one.queue))
+      return seriesOf(jobs, isNamed).flatMap((one) => withQueue(of(one), one.queue))
     }
   const family = (name: string, kind: string, help: string, of: Samples): string[] => {
     const lines = members.flatMap((figures) => {
@@ -195,6 +197,28 @@ function refusalSamples({ metrics }: Figures): readonly Sample[] {
   return Object.entries(metrics)
     .filter(([key]) => key.startsWith(REFUSED))
     .map(([key, value]) => ['', value, `reason="${key.slice(REFUSED.length)}"`])
+}
+
+/** Adds the queues that are not named to the series without a label. */
+function seriesOf({ all, byQueue }: JobFigures, isNamed: IsNamed): readonly JobSeries[] {
+  const named = byQueue.filter(({ queue }) => queue !== undefined && isNamed(queue))
+  if (named.length === 0) return [all]
+  return [byQueue.filter((one) => !named.includes(one)).reduce(sumOf), ...named]
+}
+
+function sumOf(left: JobSeries, right: JobSeries): JobSeries {
+  const { buckets, sum } = right.durations
+  return {
+    finished: left.finished + right.finished,
+    failed: left.failed + right.failed,
+    durations: {
+      buckets: left.durations.buckets.map(([bound, count], index) => [
+        bound,
+        count + (buckets[index]?.[1] ?? 0),
+      ]),
+      sum: left.durations.sum + sum,
+    },
+  }
 }
 
 function outcomeSamples({ finished, failed }: JobSeries): readonly Sample[] {

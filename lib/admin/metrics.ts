@@ -22,7 +22,7 @@ import { Durations } from './durations.js'
 import { Endpoints } from './endpoints.js'
 import { JobMetrics } from './job-metrics.js'
 import { metricsAnswer, metricsLines } from './metrics-text.js'
-import type { Figures } from './metrics-text.js'
+import type { Figures, IsNamed } from './metrics-text.js'
 import { queueLines, summarize } from './queue-metrics.js'
 import type { QueueSummary } from './queue-metrics.js'
 import { countQueues } from './queue-tally.js'
@@ -94,8 +94,7 @@ export class Metrics {
     this.#notes?.close()
   }
 
-  /** @param withPaths True if the client may see the paths of znodes. */
-  async answerTo(request: IncomingMessage, withPaths: boolean): Promise<Answer> {
+  async answerTo(request: IncomingMessage, isNamed: IsNamed): Promise<Answer> {
     const scope = new URLSearchParams(request.url?.split('?')[1]).get('scope')
     if (scope !== null && scope !== 'directory') {
       return { status: 400, body: "the parameter 'scope' must be 'directory', or be left out\n" }
@@ -107,9 +106,9 @@ export class Metrics {
       this.#scanning,
     ])
     return metricsAnswer([
-      ...metricsLines(figures, withPaths),
-      ...queueLines(queues, withPaths),
-      ...scheduleLines(schedules, withPaths),
+      ...metricsLines(figures, isNamed),
+      ...queueLines(queues, isNamed),
+      ...scheduleLines(schedules, isNamed),
     ])
   }
 

@@ -10,7 +10,7 @@ export type Page = (request: IncomingMessage) => Answer | Promise<Answer>
 export interface Pages {
   /** The routes that need no authorization, by path. */
   readonly open: Readonly<Record<string, Page>>
-  /** The routes that need the token or, if none is set, a client on this machine. */
+  /** The routes that need the token. */
   readonly guarded: Readonly<Record<string, Page>>
   /**
    * Handles a request for the console, which does its own authorization. Returns `undefined` for

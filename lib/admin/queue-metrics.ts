@@ -5,6 +5,7 @@
 import type { QueueCounts } from '../recipes/queue/index/item-scan.js'
 import { Smallest } from './console/smallest.js'
 import { compareText } from './console/znode-report.js'
+import type { IsNamed } from './metrics-text.js'
 import type { QueueExtras } from './queue-extras.js'
 import type { QueueFigures } from './queue-tally.js'
 import { inSlices } from './slices.js'
@@ -55,14 +56,12 @@ export async function summarize(queues: Iterable<QueueFigures>): Promise<QueueSu
 /**
  * The series without the label `queue` covers all queues that have no series of their own. So a sum
  * is always right.
- *
- * @param withPaths If false, no queue has its own series.
  */
-export function queueLines({ largest, rest }: QueueSummary, withPaths: boolean): string[] {
+export function queueLines({ largest, rest }: QueueSummary, isNamed: IsNamed): string[] {
   const unnamed = { ...rest, counts: { ...rest.counts } }
   const series: (readonly [labels: string[], figures: Omit<QueueFigures, 'path'>])[] = []
   for (const queue of largest) {
-    if (withPaths) series.push([[`queue="${escaped(queue.path)}"`], queue])
+    if (isNamed(queue.path)) series.push([[`queue="${escaped(queue.path)}"`], queue])
     else addTo(unnamed, queue)
   }
   series.push([[], unnamed])

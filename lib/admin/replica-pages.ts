@@ -10,11 +10,12 @@ import type { Answer } from './answer.js'
 import { Console } from './console/console.js'
 import type { ConsoleOptions } from './console/console.js'
 import { Directory, hostsLeader } from './directory.js'
-import { refusedClient } from './guard.js'
+import { hasToken } from './guard.js'
 import { Metrics } from './metrics.js'
 import { health } from './pages.js'
 import type { Pages } from './pages.js'
 import { notReadyReason, notServingReason } from './readiness.js'
+import { visibilityFor } from './visibility.js'
 
 export function replicaPages(
   from: { readonly replica: ReplicaHandle },
@@ -32,8 +33,10 @@ export function replicaPages(
       // Only a process that has joined with `discover` serves this path. In other processes it is
       // left to the application.
       ...(isInstance && { '/servingz': () => health(notServingReason(replica)) }),
-      '/metrics': (request) =>
-        metrics.answerTo(request, refusedClient(request, options.token) === undefined),
+      '/metrics': (request) => {
+        const visibility = hasToken(request, options.token) ? visibilityFor(from) : undefined
+        return metrics.answerTo(request, (path) => visibility?.isReadable(path) === true)
+      },
     },
     guarded: {
       '/status': async () => {

@@ -12,6 +12,7 @@ import { cronOf, parseRecord } from '../recipes/jobs/schedule-record.js'
 import type { ScheduleRecord } from '../recipes/jobs/schedule-record.js'
 import { fetchSnapshot } from '../recipes/jobs/schedule-state.js'
 import { compareText } from './console/znode-report.js'
+import type { IsNamed } from './metrics-text.js'
 import { escaped, line } from './queue-metrics.js'
 import { inSlices } from './slices.js'
 
@@ -72,17 +73,16 @@ function figuresOf(path: string, record: ScheduleRecord, now: number): ScheduleF
   return [{ path, lost: record.lost, overdueMs: Math.max(now - nextTime, 0) }]
 }
 
-/**
- * The series without the label `schedule` covers the schedules that have none of their own.
- *
- * @param withPaths If false, no schedule has its own series.
- */
-export function scheduleLines(all: readonly ScheduleFigures[], withPaths: boolean): string[] {
+/** The series without the label `schedule` covers the schedules that have none of their own. */
+export function scheduleLines(all: readonly ScheduleFigures[], isNamed: IsNamed): string[] {
   if (all.length === 0) return []
-  const rest = all.toSorted((left, right) => compareText(left.path, right.path))
-  const series = rest
-    .splice(0, withPaths ? NAMED_MAX : 0)
-    .map((one) => ({ labels: [`schedule="${escaped(one.path)}"`], covered: [one] }))
+  const sorted = all.toSorted((left, right) => compareText(left.path, right.path))
+  const named = sorted.filter(({ path }) => isNamed(path)).slice(0, NAMED_MAX)
+  const rest = sorted.filter((one) => !named.includes(one))
+  const series = named.map((one) => ({
+    labels: [`schedule="${escaped(one.path)}"`],
+    covered: [one],
+  }))
   if (rest.length > 0) series.push({ labels: [], covered: rest })
   return [
     `# HELP ${LOST} Runs of a cron schedule that failed, were interrupted or were missed.`,

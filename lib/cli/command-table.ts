@@ -4,6 +4,7 @@
  */
 import { JSON_OPTION, SECRET_OPTION, YES_OPTION } from './command.js'
 import type { Command, OptionTable } from './command.js'
+import { ADMIN_OPTIONS, CONSOLE_COMMAND } from './command-table-console.js'
 import { lockCommand } from './command-table-lock.js'
 import { migrationCommands } from './command-table-migration.js'
 import { resourceCommands } from './command-table-resources.js'
@@ -92,13 +93,7 @@ const SERVE: OptionTable = {
     help: 'silence after which a member has failed, 1s-60s (3s)',
   },
   ...GATEWAY,
-  'admin-port': { value: 'PORT', help: 'serve health, metrics and a console over HTTP' },
-  'admin-address': { value: 'ADDRESS', help: 'address of that port (127.0.0.1)' },
-  'admin-token-file': {
-    value: 'FILE',
-    help: 'file with the token that the console asks for',
-  },
-  'admin-write': { help: 'let the console create, change and delete znodes' },
+  ...ADMIN_OPTIONS,
   'tls-cert': { value: 'FILE', help: 'use TLS for clients, and for members on other machines' },
   'tls-key': { value: 'FILE', help: 'the key of that certificate' },
   'tls-ca': { value: 'FILE', help: 'authority of the certificates of members and clients' },
@@ -147,6 +142,7 @@ The variable VIVARIUM_ARCHIVE names an existing directory for automatic backups.
       return status(flags, output)
     },
   },
+  CONSOLE_COMMAND,
   {
     name: 'member',
     usage:

@@ -1,6 +1,7 @@
 /**
  * Answers to the four-letter words. The text has ZooKeeper's format, because scripts and monitors
- * parse it. Values that exist only in a Java server are omitted.
+ * parse it. Values that exist only in a Java server are omitted. A word comes without a login, so
+ * its answer has only the paths that everybody may read.
  */
 import { arch, homedir, hostname, release, tmpdir, totalmem, type, userInfo } from 'node:os'
 import { connectionsText, addressText } from './connection-text.js'
@@ -146,16 +147,18 @@ function workingDirectory(): string {
 /** Prints the sessions of the whole ensemble and the connections of this gateway. */
 function dumpText(gateway: GatewayReport): string {
   const sessions = [...gateway.sessions.all()].sort((left, right) => left.id - right.id)
-  const owners = sessions.filter(({ ephemerals }) => ephemerals.size > 0)
+  const owners = sessions
+    .map(({ id, ephemerals }) => ({ id, paths: gateway.sessions.publicAmong(ephemerals) }))
+    .filter(({ paths }) => paths.length > 0)
   const lines = [
     'SessionTracker dump:',
     `Global Sessions(${sessions.length}):`,
     ...sessions.map(({ id, timeoutMs }) => `${hexadecimal(id)}\t${timeoutMs}ms`),
     'ephemeral nodes dump:',
     `Sessions with Ephemerals (${owners.length}):`,
-    ...owners.flatMap(({ id, ephemerals }) => [
+    ...owners.flatMap(({ id, paths }) => [
       `${hexadecimal(id)}:`,
-      ...[...ephemerals].map((path) => `\t${path}`),
+      ...paths.map((path) => `\t${path}`),
     ]),
     'Connections dump:',
     `Connections Sets (1)/(${gateway.connections().length}):`,
@@ -167,9 +170,12 @@ function dumpText(gateway: GatewayReport): string {
 }
 
 function watchesSummary(gateway: GatewayReport): string {
-  const watching = watchers(gateway)
-  const paths = new Set(watching.flatMap(({ paths: own }) => own))
-  const total = watching.reduce((sum, { paths: own }) => sum + own.length, 0)
+  const watching = gateway
+    .connections()
+    .map((connection) => connection.watchedPaths())
+    .filter((own) => own.length > 0)
+  const paths = new Set(watching.flat())
+  const total = watching.reduce((sum, own) => sum + own.length, 0)
   return `${watching.length} connections watching ${paths.size} paths\nTotal watches:${total}\n`
 }
 
@@ -204,7 +210,10 @@ function watchers(
 ): { connection: ConnectionReport; paths: readonly string[] }[] {
   return gateway
     .connections()
-    .map((connection) => ({ connection, paths: connection.watchedPaths() }))
+    .map((connection) => ({
+      connection,
+      paths: gateway.sessions.publicAmong(connection.watchedPaths()),
+    }))
     .filter(({ paths }) => paths.length > 0)
 }
 

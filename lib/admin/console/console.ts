@@ -14,6 +14,8 @@ import type { Answer } from '../answer.js'
 import { ConsoleSession } from './console-session.js'
 import type { Directory } from '../directory.js'
 import { refusedClient, refusedMethod, refusedWrite } from '../guard.js'
+import type { Token } from '../token.js'
+import { visibilityFor } from '../visibility.js'
 import { DELETION_PARAMETERS, deletionReport } from './deletion-report.js'
 import { History } from './history.js'
 import { KEY_PARAMETERS, limitKeyReport, storeKeyReport } from './key-report.js'
@@ -38,7 +40,7 @@ import { writeDeadLetter, writeZnode } from './znode-writes.js'
 import { ZNODE_PARAMETERS, znodeReport } from './znode-report.js'
 
 export interface ConsoleOptions {
-  readonly token: string | undefined
+  readonly token: Token
   readonly write: boolean
 }
 
@@ -75,7 +77,7 @@ const STATUS: ReadonlyMap<unknown, number> = new Map([
 ])
 
 export class Console {
-  readonly #replica: ReplicaHandle
+  readonly #from: { readonly replica: ReplicaHandle }
   readonly #options: ConsoleOptions
   readonly #directory: Directory
   readonly #history: History
@@ -87,7 +89,7 @@ export class Console {
     options: ConsoleOptions,
     directory: Directory,
   ) {
-    this.#replica = from.replica
+    this.#from = from
     this.#session = from instanceof Session ? new ConsoleSession(from) : undefined
     this.#options = options
     this.#directory = directory
@@ -105,7 +107,8 @@ export class Console {
    */
   answerTo(path: string, request: IncomingMessage): Promise<Answer> | Answer | undefined {
     const file = pageFile(path)
-    if (file !== undefined) return refusedMethod(request, READS) ?? this.#page(request, file)
+    // The files contain nothing private, and a browser requests them without the token.
+    if (file !== undefined) return refusedMethod(request, READS) ?? file
     const read = Object.hasOwn(this.#reads, path) ? this.#reads[path] : undefined
     const [methods = [], write] = (this.#options.write && WRITES.get(path)) || []
     if (read === undefined && write === undefined) return undefined
@@ -116,19 +119,7 @@ export class Console {
     if (write === undefined || !methods.includes(request.method ?? '')) {
       return read && answerOrError(() => read(request.url ?? ''))
     }
-    return (
-      refusedWrite(request, this.#options.token) ??
-      answerOrError(async () => write(await this.#current(), request))
-    )
-  }
-
-  /**
-   * Returns a file of the page. The files contain nothing private. If a token is set, all clients
-   * get the files, because a browser requests them without the token.
-   */
-  #page(request: IncomingMessage, file: Answer): Answer {
-    if (this.#options.token !== undefined) return file
-    return refusedClient(request, undefined) ?? file
+    return refusedWrite(request) ?? answerOrError(async () => write(await this.#current(), request))
   }
 
   readonly #reads: Readonly<Record<string, (url: string) => Promise<Answer> | Answer>> = {
@@ -144,10 +135,11 @@ export class Console {
       const headers = { 'content-disposition': 'attachment; filename="data"' }
       return { status: 200, type: 'application/octet-stream', body: data, headers }
     },
-    '/api/members': async () => json(await membersReport(this.#replica, this.#directory)),
+    '/api/members': async () => json(await membersReport(this.#from.replica, this.#directory)),
     '/api/sessions': async (url) => {
       const query = new Query(url, SESSION_PARAMETERS)
-      return json(sessionsReport(this.#replica, query, await this.#processes()))
+      const processes = await this.#processes()
+      return json(sessionsReport(this.#from.replica, query, processes, visibilityFor(this.#from)))
     },
     '/api/search': async (url) => {
       return json(await searchReport(await this.#current(), new Query(url, SEARCH_PARAMETERS)))
@@ -183,7 +175,7 @@ export class Console {
   }
 
   #processes(): Promise<Processes> {
-    return Processes.of(this.#replica, this.#directory)
+    return Processes.of(this.#from.replica, this.#directory)
   }
 
   #current(): Promise<Session> {

@@ -9,6 +9,7 @@ import { StateBudget } from '../../recipes/common/budgets.js'
 import { ITEM_PREFIX } from '../../recipes/queue/znodes/queue-format.js'
 import { parseZnodeName } from '../../recipes/store/key-znodes.js'
 import { inSlices } from '../slices.js'
+import { visibilityFor } from '../visibility.js'
 import { OWN_STATE_SHARE } from '../../recipes/store/key-capacity.js'
 import { READ_REFUSED, ignore } from '../../app/api/ignored-errors.js'
 import type { Query } from './query.js'
@@ -147,7 +148,9 @@ async function scan(session: Session, { tally }: QueueCheck): Promise<Scan> {
     store: new Map(),
     limits: new Map(),
   }
+  const visibility = visibilityFor(session)
   await inSlices(znodes, ([path, znode]) => {
+    if (!visibility.isListed(path)) return
     const name = nameOf(path)
     tally.add(path, znode)
     // Skips queue items, which are already counted: `recipeZnodeOf` would parse each of their names
@@ -167,7 +170,10 @@ async function scan(session: Session, { tally }: QueueCheck): Promise<Scan> {
     if (keys.role !== 'batch')
       sizes.checkpoints.set(keys.position, (sizes.checkpoints.get(keys.position) ?? 0) + dataLength)
   })
-  await inSlices(tally.all(), ({ path }) => void found.queues.add(path))
+  // The znode of a worker names its queue, and is not below that queue.
+  await inSlices(tally.all(), ({ path }) => {
+    if (visibility.isListed(path)) found.queues.add(path)
+  })
   return found
 }
 

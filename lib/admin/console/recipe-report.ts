@@ -8,11 +8,13 @@ import { codeOf } from '../../core/base/kind.js'
 import { itemPath, parseItemName } from '../../recipes/queue/znodes/queue-format.js'
 import type { QueueCounts } from '../../recipes/queue/index/item-scan.js'
 import type { Session } from '../../app/session/session.js'
+import type { Visibility } from '../../app/view/visibility.js'
 import { wholeState } from '../../app/view/whole-state.js'
 import type { WholeState } from '../../app/view/whole-state.js'
 import type { QueueExtras } from '../queue-extras.js'
 import { QueueTally } from '../queue-tally.js'
 import { inSlices } from '../slices.js'
+import { visibilityFor } from '../visibility.js'
 import { READ_REFUSED, ignore } from '../../app/api/ignored-errors.js'
 import { Smallest } from './smallest.js'
 import type { OwnerReport, Processes } from './processes.js'
@@ -145,7 +147,8 @@ export async function recipesReport(
   const state = wholeState(session.replica)
   const queues = new QueueTally(state.znodes, session.clock.wall())
   const shown = path === undefined ? CONTENDERS_IN_LIST : CONTENDERS_MAX
-  const groups = await groupsOf(state, queues, shown, {
+  const visibility = visibilityFor(session)
+  const groups = await groupsOf(state, visibility, queues, shown, {
     isWanted: (recipePath) => (path === undefined ? fitsFilter(recipePath) : recipePath === path),
     kind,
   })
@@ -165,7 +168,10 @@ export async function recipesReport(
     total += 1
     found.add(one)
   })
-  return { total, recipes: found.all().map((one) => reportOf(session, processes, queues, one)) }
+  return {
+    total,
+    recipes: found.all().map((one) => reportOf(session, visibility, processes, queues, one)),
+  }
 }
 
 /**
@@ -193,6 +199,7 @@ function isShown(
  */
 async function groupsOf(
   { znodes }: WholeState,
+  visibility: Visibility,
   queues: QueueTally,
   shown: number,
   wanted: { readonly isWanted: (path: string) => boolean; readonly kind: string | undefined },
@@ -208,6 +215,8 @@ async function groupsOf(
   await inSlices(znodes, ([path, znode]) => {
     const match = recipeZnodeOf(path, znode)
     if (match === undefined || !wanted.isWanted(match.path)) return
+    // The znode of a worker names its queue, and is not below that queue.
+    if (!visibility.isListed(path) || !visibility.isListed(match.path)) return
     if (match.kind === 'queue') queues.add(path, znode)
     if (match.isKazooLock === true) kazooLocks.push(match)
     else
@@ -257,12 +266,15 @@ function roundOf(session: Session, path: string): readonly string[] {
 
 function reportOf(
   session: Session,
+  visibility: Visibility,
   processes: Processes,
   queues: QueueTally,
   { group, contention, data, schedule }: Found,
 ): RecipeReport {
   const { kind, path, dead } = group
   const { holding, waiting, holders, waiters } = contention
+  // A contender that the session may list but not read is only counted.
+  const isReadable = ({ znode }: Contender): boolean => visibility.isReadable(znode)
   const toReport = (contender: Contender, isHolder: boolean): ContenderReport => ({
     ...contenderReport(processes, contender),
     ...(kind === 'queue'
@@ -280,12 +292,12 @@ function reportOf(
     ...(kind === 'semaphore' && { permits: Number(data) }),
     holding,
     waiting,
-    holders: holders.map((one) => toReport(one, true)),
-    waiters: waiters.map((one) => toReport(one, false)),
+    holders: holders.filter(isReadable).map((one) => toReport(one, true)),
+    waiters: waiters.filter(isReadable).map((one) => toReport(one, false)),
     ...(kind === 'queue' && queues.of(path)),
     ...(dead.count > 0 && {
       dead: dead.count,
-      deadLetters: dead.newest.map((one) => deadLetterOf(session, one)),
+      deadLetters: dead.newest.filter(isReadable).map((one) => deadLetterOf(session, one)),
     }),
     ...(kind === 'schedule' && { schedule }),
     ...(kind === 'topic' && { topic: topicOf(session, path) }),

@@ -2,7 +2,6 @@
  * `/api/search`: a case-insensitive search in the paths and the data of all znodes that the session
  * may read.
  */
-import { parentOf } from '../../core/protocol/path.js'
 import { badArguments } from '../../app/api/arguments.js'
 import type { Session } from '../../app/session/session.js'
 import { wholeState } from '../../app/view/whole-state.js'
@@ -10,7 +9,7 @@ import { parseObject } from '../../recipes/queue/znodes/queue-format.js'
 import type { Failure } from '../../recipes/queue/znodes/queue-format.js'
 import { fitsPattern } from '../error-pattern.js'
 import { unescaped } from '../shown-text.js'
-import { READ_REFUSED, ignore } from '../../app/api/ignored-errors.js'
+import { visibilityFor } from '../visibility.js'
 import type { Query } from './query.js'
 import { inSlices } from '../slices.js'
 import { Smallest } from './smallest.js'
@@ -56,6 +55,7 @@ export async function searchReport(session: Session, query: Query): Promise<Sear
   session.existsSync('/')
   const first = new Smallest<Match>(limit, (left, right) => compareText(left.path, right.path))
   const decoder = new TextDecoder()
+  const visibility = visibilityFor(session)
   let total = 0
   // A znode may hold a megabyte, so the elapsed time is checked after every four znodes.
   await inSlices(
@@ -64,7 +64,7 @@ export async function searchReport(session: Session, query: Query): Promise<Sear
       let excerpt = data && data.length > 0 ? excerptOf(decoder.decode(data), pattern) : undefined
       if (starred !== undefined && data && ERROR_PATH.test(path))
         excerpt ??= fittingError(data, starred)
-      if ((excerpt === undefined && !isInPath(path)) || !isVisible(session, path)) return
+      if ((excerpt === undefined && !isInPath(path)) || !visibility.isReadable(path)) return
       total += 1
       first.add({ path, excerpt })
     },
@@ -98,17 +98,4 @@ function excerptOf(data: string, pattern: RegExp): Match['excerpt'] {
     found[0],
     end + CONTEXT_LENGTH < data.length ? `${after}…` : after,
   ]
-}
-
-/**
- * True if the session may read both the znode and its parent, which lists the znode's name.
- * `existsSync` checks the read permission.
- */
-function isVisible(session: Session, path: string): boolean {
-  try {
-    return session.existsSync(path) !== null && session.existsSync(parentOf(path)) !== null
-  } catch (error) {
-    ignore(error, 'read a znode', READ_REFUSED)
-    return false
-  }
 }

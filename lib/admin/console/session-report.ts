@@ -4,6 +4,7 @@
  */
 import type { ReplicaHandle } from '../../app/session/session.js'
 import { wholeState } from '../../app/view/whole-state.js'
+import type { Visibility } from '../../app/view/visibility.js'
 import type { SessionEntry } from '../../app/view/whole-state.js'
 import type { ProcessReport, Processes } from './processes.js'
 import type { Query } from './query.js'
@@ -29,6 +30,7 @@ export interface SessionReport extends ProcessReport {
    * runs a replica.
    */
   readonly isRemote: boolean
+  /** The number of the session's ephemerals that no ACL hides. */
   readonly ephemerals: number
   /** The paths of the session's ephemerals. A long list is truncated. */
   readonly paths: readonly string[]
@@ -47,14 +49,18 @@ export function sessionsReport(
   replica: ReplicaHandle,
   query: Query,
   processes: Processes,
+  visibility: Visibility,
 ): SessionsReport {
+  const pathsOf = ({ ephemerals }: SessionEntry): string[] =>
+    [...ephemerals].filter((path) => visibility.isReadable(path))
   const { sessions } = wholeState(replica)
   const total = sessions.size
   if (query.text('id') !== undefined) {
     const session = sessions.get(query.integer('id', 0, 0, Number.MAX_SAFE_INTEGER))
     return {
       total,
-      sessions: session === undefined ? [] : [reportOf(session, PATHS_MAX, processes)],
+      sessions:
+        session === undefined ? [] : [reportOf(session, pathsOf(session), PATHS_MAX, processes)],
     }
   }
   const limit = query.integer('limit', SESSIONS_DEFAULT, 1, SESSIONS_MAX)
@@ -67,22 +73,22 @@ export function sessionsReport(
     // session.
     if (session.id <= after) continue
     if (member !== 0 && session.origin.replica !== member) continue
-    if (withOwnersOnly && session.ephemerals.size === 0) continue
+    const paths = pathsOf(session)
+    if (withOwnersOnly && paths.length === 0) continue
     const last = shown.at(-1)
     if (shown.length === limit && last !== undefined)
       return { total, sessions: shown, next: last.id }
-    shown.push(reportOf(session, PATHS_IN_LIST, processes))
+    shown.push(reportOf(session, paths, PATHS_IN_LIST, processes))
   }
   return { total, sessions: shown }
 }
 
-function reportOf(session: SessionEntry, pathsMax: number, processes: Processes): SessionReport {
-  const { id, timeoutMs, isRemote, origin, ephemerals } = session
-  const paths: string[] = []
-  for (const path of ephemerals) {
-    if (paths.length === pathsMax) break
-    paths.push(path)
-  }
+function reportOf(
+  { id, timeoutMs, isRemote, origin }: SessionEntry,
+  paths: readonly string[],
+  pathsMax: number,
+  processes: Processes,
+): SessionReport {
   const { pid, host } = processes.ofSession(id)
   return {
     id,
@@ -91,7 +97,7 @@ function reportOf(session: SessionEntry, pathsMax: number, processes: Processes)
     pid,
     host,
     isRemote,
-    ephemerals: ephemerals.size,
-    paths,
+    ephemerals: paths.length,
+    paths: paths.slice(0, pathsMax),
   }
 }

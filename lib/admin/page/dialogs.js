@@ -88,7 +88,7 @@ export function askForToken(isWrong) {
     isWrong
       ? element('p', { class: 'problem' }, 'The server does not accept this token.')
       : undefined,
-    element('p', {}, 'The program that serves this console has set a token for it.'),
+    element('p', {}, 'Unless the program has set its own token, “vivarium console” prints it.'),
     element('label', {}, 'Token', input),
   )
 }

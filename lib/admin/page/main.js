@@ -3,7 +3,7 @@
  * to three methods: `controls` creates its inputs when it opens, `load` fetches its data, and
  * `show` turns the data into DOM elements.
  */
-import { hasToken, read } from './api.js'
+import { hasToken, read, useToken } from './api.js'
 import { askForToken } from './dialogs.js'
 import { element, isSelected, part, partsOf, plainText, replace } from './elements.js'
 import { members } from './members.js'
@@ -67,6 +67,12 @@ let refreshCount = 0
 let shown = ''
 
 function open() {
+  // `vivarium console` prints such an address. A browser sends the fragment to no server.
+  const token = new URLSearchParams(location.hash.slice(1)).get('token')
+  if (location.hash.startsWith('#token=') && token !== null) {
+    useToken(token)
+    history.replaceState(null, '', '#overview')
+  }
   const [name, query = ''] = location.hash.slice(1).split('?')
   view = Object.hasOwn(VIEWS, name) ? VIEWS[name] : overview
   parameters = Object.fromEntries(new URLSearchParams(query))

@@ -7,10 +7,12 @@ import { constants } from 'node:fs'
 import type { Stats } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { codeOf } from '../../core/base/kind.js'
+import { checkNotWorldWritable } from '../../shell/directory/other-users.js'
 import { wallMs } from '../../shell/time/real-time.js'
 import { retryWhileBusyAsync } from '../../shell/platform/files.js'
 import { isOnlyName } from '../../shell/platform/file-owner.js'
 import type { Owner } from '../../shell/platform/file-owner.js'
+import { HAS_FILE_MODES } from '../../shell/platform/system.js'
 import { HOST_FAULTS, ignore, ignoring, isOneOf } from '../api/ignored-errors.js'
 import type { Archive } from './archive.js'
 import { FileCalls } from './file-calls.js'
@@ -20,6 +22,9 @@ const UNFINISHED = /^\.[\da-f-]{36}\.unfinished$/
 /** An unfinished file of this age belongs to a process that has died. */
 const ABANDONED_MS = 3_600_000
 const NO_HARD_LINKS = ['EPERM', 'ENOTSUP', 'ENOSYS', 'EISDIR']
+const GROUP_WRITES = 0o020
+const OTHERS_WRITE = 0o002
+const STICKY = 0o1000
 const GROUP_OR_OTHERS_WRITE = 0o022
 const CHUNK_BYTES = 256 * 1024
 const CREATE_SYNCED = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_SYNC
@@ -46,6 +51,9 @@ export class DirectoryArchive implements Archive {
       if (codeOf(error) !== 'ENOENT') throw error
       throw new Error(`${this.#dir} does not exist. Mount it, or create it if the service is new`)
     })
+    // A start restores what it finds here. The check blocks this thread, so it runs only if needed.
+    if (((await call<Stats>('stat', this.#dir)).mode & OTHERS_WRITE) !== 0)
+      checkNotWorldWritable(await call<string>('realpath', this.#dir))
     for (const name of names.filter((each) => UNFINISHED.test(each))) {
       const path = join(this.#dir, name)
       const found = await call<{ mtimeMs: number }>('stat', path).catch(
@@ -125,8 +133,11 @@ async function write(
 ): Promise<void> {
   // Node's permission model disables `fs.fsync`, so each write is synced then.
   const canSync = Reflect.get(process, 'permission') === undefined
-  const file = await call<number>('open', path, canSync ? 'wx' : CREATE_SYNCED, 0o640)
+  const file = await call<number>('open', path, canSync ? 'wx' : CREATE_SYNCED, 0o600)
   try {
+    await shareWithGroup(call, dirname(path), file).catch(
+      ignoring("share a file with the archive's group", 'EPERM', 'EINVAL', 'ENOTSUP'),
+    )
     await give(call, path, file, owner).catch(
       ignoring("give a file to the data directory's user", 'EPERM', 'EINVAL', 'ENOTSUP'),
     )
@@ -135,6 +146,14 @@ async function write(
   } finally {
     await call('close', file)
   }
+}
+
+/** As in a data directory, a group that may write to the directory shares its files. */
+async function shareWithGroup(call: FileCall, dir: string, file: number): Promise<void> {
+  const { mode, gid } = await call<Stats>('stat', dir)
+  if (!HAS_FILE_MODES || (mode & (GROUP_WRITES | STICKY)) !== GROUP_WRITES) return
+  await call('fchown', file, -1, gid)
+  await call('fchmod', file, 0o660)
 }
 
 /**

@@ -17,6 +17,7 @@ import { ignore } from '../api/ignored-errors.js'
 
 type Name =
   | 'close'
+  | 'fchmod'
   | 'fchown'
   | 'fstat'
   | 'fsync'
@@ -25,6 +26,7 @@ type Name =
   | 'open'
   | 'read'
   | 'readdir'
+  | 'realpath'
   | 'rename'
   | 'rm'
   | 'stat'

@@ -9,6 +9,7 @@ import { join } from 'node:path'
 import { shellQuote } from '../../core/base/shell-quote.js'
 import { retryWhileBusyAsync } from '../../shell/platform/files.js'
 import { giveFile } from '../../shell/platform/file-owner.js'
+import { setAccess } from '../../shell/storage/file-access.js'
 import { recordedSource } from '../tools/restore-record.js'
 import { HOST_FAULTS, ignore, ignoring, isOneOf } from '../api/ignored-errors.js'
 import type { DirectoryRef } from './moving-directory.js'
@@ -49,8 +50,9 @@ export async function readJson(path: string): Promise<object | undefined> {
 export async function writeJson(path: string, value: object): Promise<boolean> {
   const unfinished = `${path}.${randomUUID()}`
   try {
-    const file = await open(unfinished, 'wx')
+    const file = await open(unfinished, 'wx', 0o600)
     try {
+      setAccess(unfinished, file.fd)
       giveFile(unfinished, file.fd)
       await file.writeFile(`${JSON.stringify(value)}\n`)
       await file.sync()

@@ -103,7 +103,7 @@ function undo(dir: string, ids: readonly number[], exchange: Exchange): void {
   if (exchange.isCleared && databaseFilesIn(former).length > 0) {
     // A failed `markComplete` may have removed the mark.
     markIncomplete(dir, ids, exchange)
-    mkdirSync(join(dir, exchange.fresh), { recursive: true })
+    mkdirSync(join(dir, exchange.fresh), { recursive: true, mode: 0o700 })
     move(dir, join(dir, exchange.fresh))
     markIncomplete(dir, ids, { ...exchange, isCleared: false })
   }

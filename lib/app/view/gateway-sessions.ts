@@ -12,6 +12,7 @@ import { EXPIRED, UNKNOWN_SESSION, refusalError } from '../api/refusal.js'
 import { RemoteCore } from './gateway-session.js'
 import type { RemoteClient, RemoteSession, RemoteSessions, SessionSummary } from './gateway-port.js'
 import type { View } from './view.js'
+import { Visibility } from './visibility.js'
 import { Resizes } from './wanted-size.js'
 
 /** A client that ignores all events. */
@@ -79,6 +80,11 @@ class ViewRemoteSessions implements RemoteSessions {
 
   *all(): Generator<SessionSummary> {
     for (const session of this.#view.localState.tree.sessions.values()) yield session
+  }
+
+  publicAmong(paths: Iterable<string>): string[] {
+    const visibility = new Visibility(this.#view.localState.tree, [])
+    return [...paths].filter((path) => visibility.isReadable(path))
   }
 
   async catchUp(): Promise<void> {

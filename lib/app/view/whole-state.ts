@@ -1,6 +1,6 @@
 /**
  * The whole state in this thread's memory, for tools that show it to operators. ACLs are not
- * checked here. A tool that shows more than paths must read the znodes through a session.
+ * checked here. A tool must check what it shows with visibility.ts, or read it through a session.
  */
 import type { Retention } from '../../core/protocol/retention.js'
 import type { SessionId, SessionOrigin } from '../../core/protocol/request.js'

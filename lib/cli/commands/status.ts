@@ -1,7 +1,8 @@
 /**
  * `vivarium status`: shows the state of each server in `--connect`, or of the replicas in `--dir`.
  * Servers are queried with ZooKeeper's four-letter words `srvr` and `mntr`. The exit code is 0 if
- * all of them serve, 3 if none answers, and 1 otherwise.
+ * all of them serve, 3 if none answers, and 1 otherwise. The replicas of a directory also tell
+ * whether backups fail or the service has two ensembles, and both mean 1.
  */
 import { withoutInternals } from '../../app/view/status.js'
 import { readArchiveReport } from '../../app/archive/archive-report.js'
@@ -80,7 +81,11 @@ async function directoryStatus(dir: string, flags: Flags, output: Output): Promi
     const leader = served?.leader
     if (!output.isJson && leader !== undefined && !statuses.some(({ id }) => id === leader))
       output.note(`member ${leader} leads. vivarium member list has its address`)
-    const isHealthy = silent.length === 0 && statuses.every(({ established }) => established)
+    const other = statuses.find(({ otherEnsembleAt }) => otherEnsembleAt)?.otherEnsembleAt
+    if (other !== undefined)
+      output.note(`this service has two ensembles: the instance at ${other} belongs to the other`)
+    const allServe = silent.length === 0 && statuses.every(({ established }) => established)
+    const isHealthy = allServe && archive?.failure === undefined && other === undefined
     return isHealthy ? EXIT.ok : EXIT.refused
   } finally {
     live.close()

@@ -7,6 +7,7 @@ import type { AdminOptions } from '../../admin/admin.js'
 import { warnOfLoopbackServer } from '../../app/join/loopback-warning.js'
 import type { Session } from '../../app/session/session.js'
 import { HOST_FAULTS, ignoring } from '../../app/api/ignored-errors.js'
+import { Variables } from '../../open/variables.js'
 
 export interface AdminPlan extends Pick<AdminOptions, 'token' | 'write'> {
   readonly port: number
@@ -20,7 +21,7 @@ export interface AdminServer {
 
 /** @throws The error of `listen`: the port is in use, or not allowed. */
 export async function openAdmin(session: Session, plan: AdminPlan): Promise<AdminServer> {
-  const { port, host, token, write } = plan
+  const { port, host, token = new Variables(process.env).token(), write } = plan
   const handler = admin(session, { token, write })
   const server = createServer(handler)
   server.listen(port, host)

@@ -139,7 +139,9 @@ async function startAdminServer(
   if (admin === undefined) return undefined
   const { openAdmin } = await import('./admin-server.js')
   const server = await openAdmin(session, admin)
-  output.note(`health, metrics and status on http://${bracketed(admin.host)}:${server.port}`)
+  const url = `http://${bracketed(admin.host)}:${server.port}`
+  const hint = admin.token === undefined ? ' (`vivarium console` prints its token)' : ''
+  output.note(`health, metrics and the console on ${url}${hint}`)
   return server
 }
 

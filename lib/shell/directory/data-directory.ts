@@ -22,19 +22,21 @@ import { giveDirectory } from '../platform/file-owner.js'
 import { HAS_FILE_MODES } from '../platform/system.js'
 import { UNWRITABLE, ignore } from '../logging/ignored-errors.js'
 import { keepOutOfGit } from './gitignore.js'
+import { checkNotWorldWritable, closeToOthers, octal } from './other-users.js'
 
 const PRIVATE = 0o700
 /** The usual mode of a new directory. The system removes the bits of the process's umask. */
 const DEFAULT_MODE = 0o777
-const EVERYBODY_WRITES = 0o002
-const STICKY = 0o1000
+/** The bits of a directory such as /tmp: it is sticky, and everybody may write to it. */
+const COMMON = 0o1002
 
 /**
  * Creates the directory with access only for this user. Creates missing parents with the process's
- * default mode.
+ * default mode. Closes the files of an existing directory to other users.
  *
  * @returns The path without symbolic links, so that a link and its target are the same directory.
- * @throws ZooKeeperError STORAGE if the directory cannot be created, or `dir` is not a directory.
+ * @throws ZooKeeperError STORAGE if the directory cannot be created, `dir` is not a directory, or
+ *   other users could change the data.
  */
 export function makeDirectory(dir: string): string {
   try {
@@ -42,8 +44,10 @@ export function makeDirectory(dir: string): string {
     makeWithParents(resolve(dir), PRIVATE)
     if (isNew) keepOutOfGit(dir)
     const real = realpathSync(dir)
-    if (statSync(real).isDirectory()) return real
-    throw new Error(`ENOTDIR: ${real} is not a directory`)
+    if (!statSync(real).isDirectory()) throw new Error(`ENOTDIR: ${real} is not a directory`)
+    checkNotWorldWritable(real)
+    closeToOthers(real)
+    return real
   } catch (error) {
     const reason = reasonOf(error)
     throw unusable(dir, accessErrorOf(resolve(dir), error)?.message ?? reason, error)
@@ -102,28 +106,16 @@ function tryMakeDirectory(path: string, mode: number): boolean {
 }
 
 /**
- * Checks whether every user of this machine may write to the directory.
- *
- * @param isShared True if the ensemble consists of the processes that share `dir`; false with
- *   `peers`.
- * @returns A warning if every user may write there; otherwise `undefined`.
- * @throws ZooKeeperError STORAGE if a new shared ensemble would start in a directory of all users,
- *   such as /tmp.
+ * @throws ZooKeeperError STORAGE if a new ensemble would start in a directory of all users, such as
+ *   the /tmp of a container.
  */
-export function checkDirectoryPermissions(dir: string, isShared: boolean): string | undefined {
+export function checkNotCommon(dir: string): void {
   // Windows has no POSIX permission bits.
-  if (process.geteuid === undefined) return undefined
+  if (process.geteuid === undefined) return
   const { mode } = statSync(dir)
-  if ((mode & EVERYBODY_WRITES) === 0) return undefined
-  const bits = (mode & 0o7777).toString(8).padStart(4, '0')
-  if (isShared && (mode & STICKY) !== 0 && !hasOwnDatabase(dir, process.geteuid())) {
-    const reason = `it is common to all users (mode ${bits}); use a directory of its own, in a place where nothing deletes old files`
-    throw unusable(dir, reason, undefined)
-  }
-  return (
-    `every user of this machine may write to ${dir} (mode ${bits}), and could put false data there; ` +
-    'allow only its own user or group to write'
-  )
+  if ((mode & COMMON) !== COMMON || hasOwnDatabase(dir, process.geteuid())) return
+  const reason = `it is common to all users (mode ${octal(mode)}); use a directory of its own, in a place where nothing deletes old files`
+  throw unusable(dir, reason, undefined)
 }
 
 function hasOwnDatabase(dir: string, user: number): boolean {

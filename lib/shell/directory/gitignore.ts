@@ -12,6 +12,7 @@ const HEADING = '# Keeps the files of Vivarium out of git.\n'
 /** Git ignores sockets by itself. */
 const NAMES = [
   GITIGNORE,
+  'console.token',
   'ensemble.json',
   'restored.json',
   'vivarium-instance.json',

@@ -129,7 +129,7 @@ export function leftByRootAdvice(path: string): string {
 }
 
 /** True if no other user can change the names in that directory. */
-function isOnlyRoots({ uid, mode }: Stats): boolean {
+export function isOnlyRoots({ uid, mode }: Stats): boolean {
   return uid === 0 && (mode & GROUP_OR_OTHERS_WRITE) === 0
 }
 

@@ -1,7 +1,7 @@
 /**
  * Permissions of the files that this library creates: access for this user only, and for the
- * directory's group if that group may write to the directory. Existing files and directories keep
- * their mode. If their mode keeps this process from using them, the error says how to fix that.
+ * directory's group if that group may write to the directory. If the mode of an existing file or
+ * directory keeps this process from using it, the error says how to fix that.
  */
 import { randomBytes } from 'node:crypto'
 import {
@@ -47,14 +47,18 @@ export function openNewFile(path: string): number {
 /** Creates a file of this user, and opens it for writing. Its mode does not depend on the umask. */
 export function openOwnFile(path: string): number {
   const file = openSync(path, 'wx', 0o600)
-  if (!HAS_FILE_MODES) return file
   try {
-    fchmodSync(file, giveToGroupOf(dirname(path), file) ? 0o660 : 0o600)
+    setAccess(path, file)
     return file
   } catch (error) {
     closeSync(file)
     throw error
   }
+}
+
+/** Sets the mode and the group of a file that this process has just created at `path`. */
+export function setAccess(path: string, file: number): void {
+  if (HAS_FILE_MODES) fchmodSync(file, giveToGroupOf(dirname(path), file) ? 0o660 : 0o600)
 }
 
 /**

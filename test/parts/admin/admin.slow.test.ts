@@ -5,7 +5,6 @@ import type { OutgoingHttpHeaders, RequestListener } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join as path } from 'node:path'
 import ava from 'ava'
-import { admin } from '../../../lib/admin/index.js'
 import type { AdminOptions } from '../../../lib/admin/index.js'
 import { serve } from '../../../lib/gateway/index.js'
 import { join } from '../../../lib/index.js'
@@ -13,7 +12,7 @@ import type { Session } from '../../../lib/index.js'
 import { Lock } from '../../../lib/recipes/index.js'
 import { ensemble } from '../../virtual-time.js'
 import { warningsLike } from '../../support.js'
-import { ask } from './support.js'
+import { ask, unlocked } from './support.js'
 import type { Answer } from './support.js'
 
 /** Serial, because these tests need real time, and those of other files simulate it. */
@@ -37,7 +36,7 @@ async function answerTo(
   options: AdminOptions = {},
   how: { method?: string; headers?: OutgoingHttpHeaders } = {},
 ): Promise<Answer> {
-  const handler = admin(zk, options)
+  const handler = unlocked(zk, options)
   try {
     return await ask(handler, url, how)
   } finally {
@@ -54,7 +53,7 @@ test('a closed replica is not ready', async (t) => {
   const other = mkdtempSync(path(tmpdir(), 'vivarium-admin-'))
   const closed = await join({ dir: other })
   await closed.close()
-  const handler = admin(closed)
+  const handler = unlocked(closed)
   t.is((await ask(handler, '/readyz')).status, 503)
   handler.close()
   rmSync(other, { recursive: true, force: true })
@@ -64,7 +63,7 @@ test('a process is ready only while its application has a living session', async
   const world = await ensemble({ size: 1 })
   t.teardown(() => world.close())
   const first = await world.join(1)
-  const handler = admin(first)
+  const handler = unlocked(first)
   t.teardown(() => handler.close())
   const ready = async (): Promise<number | undefined> => (await ask(handler, '/readyz')).status
   await world.expire(first)
@@ -84,7 +83,7 @@ test('a process that resumes is ready again after an expiry, and not ready while
   const world = await ensemble({ size: 1 })
   t.teardown(() => world.close())
   const zk = await world.join(1, { resume: true })
-  const handler = admin(zk)
+  const handler = unlocked(zk)
   t.teardown(() => handler.close())
   await world.expire(zk)
   await using _held = await new Lock(zk, '/lock').acquire()
@@ -97,7 +96,7 @@ test('a process with an open gateway is ready without a session', async (t) => {
   const world = await ensemble({ size: 1 })
   t.teardown(() => world.close())
   const first = await world.join(1)
-  const handler = admin(first)
+  const handler = unlocked(first)
   t.teardown(() => handler.close())
   await world.expire(first)
   const gateway = await serve(first.replica, { port: 0 })
@@ -121,7 +120,7 @@ test('every metric has its own name in the output', async (t) => {
 })
 
 test('the durations of writes are counted in a histogram', async (t) => {
-  const handler = admin(zk)
+  const handler = unlocked(zk)
   await zk.create('/counted')
   await zk.getData('/counted')
   await t.throwsAsync(zk.create('/counted'), { code: 'NODE_EXISTS' })
@@ -132,28 +131,25 @@ test('the durations of writes are counted in a histogram', async (t) => {
   t.regex(body, /^vivarium_write_seconds_bucket\{le="\+Inf"\} 2$/m)
 })
 
+test('no two metrics share a family of OpenMetrics', async (t) => {
+  const { body } = await answerTo('/metrics')
+  const families = Array.from(body.matchAll(/^# TYPE (\S+?)(?:_total)? /gm), ([, name]) => name)
+  t.true(families.length > 50)
+  t.deepEqual(families, [...new Set(families)])
+})
+
 const withPromtool = existsSync(PROMTOOL) ? test : test.skip
 withPromtool('Prometheus’s own tool accepts the metrics', async (t) => {
   const { body } = await answerTo('/metrics')
   t.notThrows(() => execFileSync(PROMTOOL, ['check', 'metrics'], { input: body, stdio: 'pipe' }))
 })
 
-test('status is JSON, and only clients on this machine get it', async (t) => {
+test('status is JSON', async (t) => {
   const { status, body } = await answerTo('/status')
   t.is(status, 200)
   const told = JSON.parse(body) as Record<string, unknown>
   t.is(told['role'], 'leading')
   t.is(told['id'], 1)
-  const elsewhere = [
-    { 'x-forwarded-for': '10.0.0.7' },
-    { 'x-real-ip': '10.0.0.7' },
-    { via: '1.1 proxy' },
-    { host: 'example.com' },
-  ]
-  for (const headers of elsewhere) {
-    t.is((await answerTo('/status', {}, { headers })).status, 403)
-    t.is((await answerTo('/metrics', {}, { headers })).status, 200)
-  }
 })
 
 test('with a token, every client that sends it gets the status', async (t) => {
@@ -170,7 +166,7 @@ test('spaces and line breaks around the token do not count, as in the file of th
   t.is((await answerTo('/status', options)).status, 401)
   const headers = { authorization: 'Bearer secret' }
   t.is((await answerTo('/status', options, { headers })).status, 200)
-  t.throws(() => admin(zk, { token: ' \n' }), { code: 'BAD_ARGUMENTS', message: /not be empty/ })
+  t.throws(() => unlocked(zk, { token: ' \n' }), { code: 'BAD_ARGUMENTS', message: /not be empty/ })
 })
 
 test('the handler refuses every method that writes', async (t) => {
@@ -179,7 +175,7 @@ test('the handler refuses every method that writes', async (t) => {
 })
 
 test('if the handler is mounted below a path, all other paths belong to the application', async (t) => {
-  const handler = admin(zk, { path: '/vivarium/' })
+  const handler = unlocked(zk, { path: '/vivarium/' })
   const application: RequestListener = (asked, response) => {
     handler(asked, response, () => response.end('the application'))
   }
@@ -204,7 +200,7 @@ test('an error in an asynchronous route gets status 500, and does not end the pr
     throw new Error('a defect')
   }
   const replica = { status: () => zk.replica.status(), metrics } as unknown as Session['replica']
-  const handler = admin({ replica })
+  const handler = unlocked({ replica })
   t.teardown(() => handler.close())
   const warnings = warningsLike(t, /could not answer a request: .*a defect/)
   t.is((await ask(handler, '/metrics')).status, 500)
@@ -212,7 +208,7 @@ test('an error in an asynchronous route gets status 500, and does not end the pr
 })
 
 test('a middleware that throws when the headers are written ends only its connection', async (t) => {
-  const handler = admin(zk)
+  const handler = unlocked(zk)
   t.teardown(() => handler.close())
   const application: RequestListener = (asked, response) => {
     response.writeHead = (): never => {
@@ -225,6 +221,6 @@ test('a middleware that throws when the headers are written ends only its connec
 
 test('a wrong option is refused with its name', (t) => {
   for (const options of [{ token: '' }, { token: 7 }, { path: 7 }, { tokens: 'a' }]) {
-    t.throws(() => admin(zk, options as AdminOptions), { message: /option/ })
+    t.throws(() => unlocked(zk, options as AdminOptions), { message: /option/ })
   }
 })

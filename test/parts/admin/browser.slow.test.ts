@@ -14,17 +14,20 @@ import { isInstalled, Page } from './chromium.js'
 const inChromium = isInstalled ? test : test.skip
 
 async function openConsole(t: ExecutionContext, zk: Parameters<typeof admin>[0], view: string) {
-  const handler = admin(zk, { write: true })
+  const handler = admin(zk, { write: true, token: 'a&b' })
   const server = createServer(handler).listen(0, '127.0.0.1')
   await once(server, 'listening')
   const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`
-  const page = await Page.open(`${origin}#${view}`)
+  const page = await Page.open(`${origin}#token=a%26b`)
   t.teardown(async () => {
     await page.close()
     handler.close()
     server.close()
     server.closeAllConnections()
   })
+  // The page takes the token out of its address.
+  await page.until(`location.hash === '#overview'`)
+  await page.until(`location.hash = ${JSON.stringify(view)}`)
   return { page, origin }
 }
 

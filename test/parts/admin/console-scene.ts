@@ -41,7 +41,7 @@ async function inOneSlice<T>(read: () => T | Promise<T>): Promise<T> {
 export async function scene(t: ExecutionContext): Promise<Scene> {
   const ensemble = await world(t, { size: 1 })
   const zk = await ensemble.join(1)
-  const routes = new Console(zk, { token: 'key', write: true }, new Directory(zk.replica))
+  const routes = new Console(zk, { token: () => 'key', write: true }, new Directory(zk.replica))
   t.teardown(() => routes.close())
   const api: Scene['api'] = async (line, sent = '') => {
     const [route, method = 'GET'] = line.split(' ').toReversed()

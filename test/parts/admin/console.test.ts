@@ -6,7 +6,6 @@ import { tmpdir } from 'node:os'
 import { join as path } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import ava from 'ava'
-import { admin } from '../../../lib/admin/index.js'
 import type { AdminOptions } from '../../../lib/admin/index.js'
 import type { SessionsReport } from '../../../lib/admin/console/session-report.js'
 import type { ZnodeReport } from '../../../lib/admin/console/znode-report.js'
@@ -14,7 +13,7 @@ import { join } from '../../../lib/index.js'
 import type { Session } from '../../../lib/index.js'
 import { ensemble } from '../../virtual-time.js'
 import { rootPath, warningsLike } from '../../support.js'
-import { ask, askForAll } from './support.js'
+import { ask, askForAll, unlocked } from './support.js'
 import type { Answer, Asked } from './support.js'
 
 /** Serial, because these tests need real time, and those of other files simulate it. */
@@ -34,7 +33,7 @@ ava.after.always(async () => {
 })
 
 async function answerTo(url: string, options: AdminOptions = {}, how: Asked = {}): Promise<Answer> {
-  const handler = admin(zk, options)
+  const handler = unlocked(zk, options)
   try {
     return await ask(handler, url, how)
   } finally {
@@ -57,7 +56,7 @@ function at(of: string): string {
 }
 
 test('every file that the page loads is served, and the page may load nothing from other servers', async (t) => {
-  const handler = admin(zk)
+  const handler = unlocked(zk)
   const { status, body, headers } = await askForAll(handler, '/')
   t.is(status, 200)
   const policy = String(headers['content-security-policy'])
@@ -193,21 +192,15 @@ test('a write fails if the znode has changed since it was read', async (t) => {
   t.is((await write('POST', '', 'x'.repeat(1024 * 1024 + 1))).status, 413)
 })
 
-test('a page of another site cannot write, and a foreign host name that resolves to this machine gets nothing', async (t) => {
+test('a page of another site cannot write', async (t) => {
   const options = { write: true }
   const post = (headers: Record<string, string>): Promise<Answer> =>
     answerTo(at('/forged'), options, { method: 'POST', headers })
   t.is((await post({})).status, 403)
   t.is((await post({ ...WRITE, 'sec-fetch-site': 'cross-site' })).status, 403)
   t.is((await post({ ...WRITE, 'sec-fetch-site': 'same-site' })).status, 403)
-  t.is((await post({ ...WRITE, origin: 'https://example.com' })).status, 403)
-  t.is((await post({ ...WRITE, origin: 'null' })).status, 403)
-  for (const url of ['/', '/page/main.js', '/api/recipes', at('/')]) {
-    t.is((await answerTo(url, options, { headers: { host: 'example.com' } })).status, 403, url)
-  }
-  t.is((await post({ ...WRITE, host: 'example.com' })).status, 403)
   t.is(zk.existsSync('/forged'), null)
-  const own = { ...WRITE, host: 'localhost:80', origin: 'http://localhost:80' }
+  const own = { ...WRITE, 'sec-fetch-site': 'same-origin' }
   t.is((await post(own)).status, 201)
 })
 
@@ -243,30 +236,8 @@ test('the token may come in a header of its own, beside the password of a proxy'
     t.is(await statusWith({ authorization, 'x-vivarium-token': token }), 403)
 })
 
-test('behind a proxy that rewrites Host, only a page that knows the token can write', async (t) => {
-  const post = async (
-    token: string | undefined,
-    more: Record<string, string>,
-  ): Promise<unknown> => {
-    const headers = { origin: 'http://ops.example', ...more }
-    return (await answerTo(at('/proxied'), { token, write: true }, { method: 'POST', headers }))
-      .status
-  }
-  const known = { 'x-vivarium-token': 'secret' }
-  t.is(await post('secret', known), 403)
-  t.is(await post('secret', { ...WRITE, ...known, 'sec-fetch-site': 'cross-site' }), 403)
-  t.is(
-    await post('secret', { ...WRITE, authorization: 'Bearer secret', 'x-vivarium-token': '' }),
-    403,
-  )
-  t.is(await post(undefined, { ...WRITE, ...known }), 403)
-  t.is(zk.existsSync('/proxied'), null)
-  t.is(await post('secret', { ...WRITE, ...known }), 201)
-  await zk.delete('/proxied')
-})
-
 test('the application keeps its own root path, and the console is at the path of the handler', async (t) => {
-  const handler = admin(zk)
+  const handler = unlocked(zk)
   const root: RequestListener = (asked, response) => {
     handler(asked, response, () => response.end('the application'))
   }
@@ -283,7 +254,7 @@ test('the application keeps its own root path, and the console is at the path of
   const { status, headers } = await askForAll(mounted, '/vivarium')
   t.deepEqual([status, headers.location], [308, './vivarium/'])
   handler.close()
-  const below = admin(zk, { path: '/vivarium' })
+  const below = unlocked(zk, { path: '/vivarium' })
   t.is((await askForAll(below, '/vivarium')).headers.location, './vivarium/')
   t.is((await ask(below, '/vivarium/')).status, 200)
   below.close()
@@ -296,7 +267,7 @@ test('without a leader the tree can still be read', async (t) => {
   await one.create('/kept', 'data')
   await world.partition([1], [2, 3])
   await world.until(() => !one.replica.status().established)
-  const handler = admin(one)
+  const handler = unlocked(one)
   const { status, body } = await ask(handler, at('/kept'))
   handler.close()
   t.is(status, 200)
@@ -309,7 +280,7 @@ test('a session that waits for a leader does not hold up the view of a znode', a
   t.teardown(() => world.close())
   const one = await world.join(1, { resume: true })
   await one.create('/kept', 'data')
-  const handler = admin(one)
+  const handler = unlocked(one)
   t.teardown(() => handler.close())
   const view = async (): Promise<ZnodeReport> => JSON.parse((await ask(handler, at('/kept'))).body)
   t.truthy((await view()).acl)
@@ -327,7 +298,7 @@ test('when its session has expired, the console continues with the same identiti
   await one.addAuth('digest', 'alice:secret')
   await one.create('/part')
   await one.create('/part/own', 'data', { acl: [{ scheme: 'auth', id: '', perms: 31 }] })
-  const handler = admin(one.namespace('/part'))
+  const handler = unlocked(one.namespace('/part'))
   await world.expire(one)
   const { status, body } = await ask(handler, at('/own'))
   t.deepEqual([status, JSON.parse(body).data.text], [200, 'data'])
@@ -354,7 +325,7 @@ test('a defect in a route of the console gets status 500, and its message goes o
   const replica = { status: () => zk.replica.status() } as Session['replica']
   // The handler's timers run in this context, and must not meet the defect.
   const inTimer = new AsyncLocalStorage<true>()
-  const handler = inTimer.run(true, () => admin({ replica }))
+  const handler = inTimer.run(true, () => unlocked({ replica }))
   t.teardown(() => handler.close())
   Object.assign(replica, { status: () => (inTimer.getStore() ? zk.replica.status() : status()) })
   const warnings = warningsLike(t, /could not answer a request: .*a defect/)

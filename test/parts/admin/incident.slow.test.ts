@@ -4,12 +4,11 @@ import type { ExecutionContext } from 'ava'
 import type { DeletionReport } from '../../../lib/admin/console/deletion-report.js'
 import type { OverviewReport } from '../../../lib/admin/console/overview-report.js'
 import type { QueueReport } from '../../../lib/admin/console/queue-report.js'
-import { admin } from '../../../lib/admin/index.js'
 import { viewOf } from '../../../lib/app/view/gateway-sessions.js'
 import type { Session } from '../../../lib/index.js'
 import { Lock, Queue, RateLimiter, Store, schedule } from '../../../lib/recipes/index.js'
 import { world } from '../testing/support.js'
-import { ask } from './support.js'
+import { ask, unlocked } from './support.js'
 
 const HOUR_MS = 3_600_000
 const path = '/queues/a%2Fb'
@@ -35,7 +34,7 @@ interface Scene {
 async function scene(t: ExecutionContext): Promise<Scene> {
   const ensemble = await world(t, { size: 1 })
   const zk = await ensemble.join(1)
-  const handler = admin(zk, { write: true })
+  const handler = unlocked(zk, { write: true })
   t.teardown(() => handler.close())
   const queue = new Queue(zk, path)
   const call: Scene['call'] = async (method, route, given, body = '') => {
@@ -231,9 +230,9 @@ test('a key is looked up, a limit is reset, and a nearly full store needs attent
 test('actions need the option write, its header and the token, and reads obey ACLs', async (t) => {
   const { zk, page, problems, bury } = await scene(t)
   const [reader, writer, guarded] = [
-    admin(zk),
-    admin(zk, { write: true }),
-    admin(zk, { write: true, token: 't' }),
+    unlocked(zk),
+    unlocked(zk, { write: true }),
+    unlocked(zk, { write: true, token: 't' }),
   ]
   for (const handler of [reader, writer, guarded]) t.teardown(() => handler.close())
   for (const route of ['queue', 'item', 'schedule', 'limit']) {

@@ -12,12 +12,12 @@ import { Processes } from '../../../lib/admin/console/processes.js'
 import { withWriteTimeout } from '../../../lib/admin/console/znode-writes.js'
 import { Directory } from '../../../lib/admin/directory.js'
 import { Durations } from '../../../lib/admin/durations.js'
-import { admin } from '../../../lib/admin/index.js'
 import { JobMetrics } from '../../../lib/admin/job-metrics.js'
 import { notReadyReason, notServingReason } from '../../../lib/admin/readiness.js'
 import { Jobs } from '../../../lib/app/session/lifecycle/jobs.js'
 import { addOpenSession } from '../../../lib/app/session/open-sessions.js'
 import { bindView } from '../../../lib/app/view/gateway-sessions.js'
+import { unlocked } from './support.js'
 
 /** Serial, because each test has its own process and timers. */
 const test = ava.serial
@@ -32,7 +32,7 @@ const OWN = {
   lastZxid: 0,
   peers: [],
 }
-const LOCAL = { headers: { host: 'localhost' }, socket: { remoteAddress: '::1' }, method: 'GET' }
+const REQUEST = { headers: { authorization: 'Bearer key' }, method: 'GET' }
 
 function replicaOf(status: object, view?: object): never {
   const replica = { status: () => ({ ...OWN, ...status }), metrics: () => ({}) } as never
@@ -237,11 +237,11 @@ test('a process says why it is not ready, and serves without a leader or a sessi
 test('each response has its status, its whole text and its headers, and `close` ends all timers', async (t) => {
   const fake = new FakeProcess(t)
   const status = { settled: true, error: new Error('why') }
-  const handler = admin({ replica: replicaOf(status) }, { path: '/a/v//' })
+  const handler = unlocked({ replica: replicaOf(status) }, { path: '/a/v//' })
   const answerTo = async (path: string, fields?: object, state?: object): Promise<unknown[]> => {
     const parts: unknown[] = []
     const write = (...args: unknown[]): number => parts.push(...args)
-    const request = { ...LOCAL, url: `/a/v${path}`, ...fields }
+    const request = { ...REQUEST, url: `/a/v${path}`, ...fields }
     handler(request as never, { writeHead: write, end: write, ...state } as never)
     await fake.advance()
     return parts
@@ -296,11 +296,11 @@ test('each error of a route has its HTTP status, and a write without an answer f
     const directory = { members: () => Promise.reject(thrown) } as never
     const routes = new Console(
       { replica: replicaOf({}) },
-      { token: undefined, write: false },
+      { token: () => 'key', write: false },
       directory,
     )
     const body = `${JSON.stringify({ error, message })}\n`
-    t.like(await routes.answerTo('/api/members', LOCAL as never), { status, body })
+    t.like(await routes.answerTo('/api/members', REQUEST as never), { status, body })
   }
   const writing = withWriteTimeout(() => new Promise(() => undefined))
   const failing = t.throwsAsync(writing, {

@@ -15,7 +15,7 @@ const COUNTERS = `requests forwardsSent forwardsReceived resubmissions syncRound
   commitsBeforeOwnDisk expiries:session_expiries containersDeleted ttlDeleted knownDeaths elections
   establishments formations resignations rollovers votesRegained oldCopies diffs truncations
   snapshotsReceived snapshotsSent snapshotsRefused snapshotsTaken viewSnapshots learnerDivergences
-  viewDivergences reloads refills fsyncs fsyncMs:fsync_seconds diskRetries linksUp linksDown
+  viewDivergences reloads refills fsyncs fsyncMs:disk_seconds diskRetries linksUp linksDown
   framesIn:frames_received framesOut:frames_sent bytesIn:received_bytes bytesOut:sent_bytes
   archiveFailures`
 const GAUGES = `requestsPending epoch established leading connected:members_connected
@@ -43,7 +43,7 @@ test('each metric of a replica has its name, its kind, a description, and second
     for (const entry of list.split(/\s+/)) {
       const [key = '', name = key.replaceAll(/[A-Z]/g, '_$&').toLowerCase()] = entry.split(':')
       t.deepEqual(
-        bare(metricsLines([{ metrics: { [key]: 1500, unknown: 1 } }], true)),
+        bare(metricsLines([{ metrics: { [key]: 1500, unknown: 1 } }], () => true)),
         family(name + end, kind, key.includes('Ms') ? ' 1.5' : ' 1500'),
       )
     }
@@ -68,13 +68,18 @@ test('members, refusals, histograms and jobs have their labels', (t) => {
   ]
   for (const name of ['write', 'fsync', 'election', 'event_loop_delay']) {
     t.deepEqual(
-      bare(metricsLines([{ member: 1, metrics: {}, histograms: { [name]: durations } }], true)),
+      bare(
+        metricsLines([{ member: 1, metrics: {}, histograms: { [name]: durations } }], () => true),
+      ),
       family(`${name}_seconds`, 'histogram', ...samples('member="1"')),
     )
   }
   const jobs = {
     all: { finished: 5, failed: 6, durations },
-    byQueue: [{ queue: '/"', finished: 3, failed: 1, durations }],
+    byQueue: [
+      { finished: 2, failed: 5, durations },
+      { queue: '/"', finished: 3, failed: 1, durations },
+    ],
   }
   const members = [
     { member: 1, metrics: { 'refused.BAD_PROOF': 2 }, jobs },
@@ -84,7 +89,8 @@ test('members, refusals, histograms and jobs have their labels', (t) => {
     [true, 'member="1",queue="/\\""', 3, 1],
     [false, 'member="1"', 5, 6],
   ] as const) {
-    t.deepEqual(bare(metricsLines(members, withPaths)), [
+    const rest = <T>(...lines: T[]): T[] => (withPaths ? lines : [])
+    t.deepEqual(bare(metricsLines(members, () => withPaths)), [
       ...family(
         'connections_refused_total',
         'counter',
@@ -94,10 +100,11 @@ test('members, refusals, histograms and jobs have their labels', (t) => {
       ...family(
         'jobs_total',
         'counter',
+        ...rest('{member="1",outcome="finished"} 2', '{member="1",outcome="failed"} 5'),
         `{${labels},outcome="finished"} ${finished}`,
         `{${labels},outcome="failed"} ${failed}`,
       ),
-      ...family('job_seconds', 'histogram', ...samples(labels)),
+      ...family('job_seconds', 'histogram', ...rest(...samples('member="1"')), ...samples(labels)),
     ])
   }
 })
@@ -124,14 +131,14 @@ test('queues have their own series, or are summed up for a client that may not s
       (state, at) => `{${label}state="${state}"} ${(at + 1) * factor}`,
     )
   const [a, b] = ['queue="/a"', String.raw`queue="/\"\\"`]
-  t.deepEqual(bare(queueLines(summary, false)), [
+  t.deepEqual(bare(queueLines(summary, () => false)), [
     ...family('queue_items', 'gauge', ...items('', 11)),
     ...family('queue_oldest_item_seconds', 'gauge', ' 2.5'),
     ...family('queue_completed_jobs', 'gauge', ' 55'),
     ...family('queue_schedules', 'gauge', ' 2'),
     ...family('queue_overdue_schedules', 'gauge', ' 0'),
   ])
-  t.deepEqual(bare(queueLines(summary, true)), [
+  t.deepEqual(bare(queueLines(summary, () => true)), [
     ...family('queue_items', 'gauge', ...items(`${b},`, 10), ...items(`${a},`, 1), ...items('', 0)),
     ...family('queue_oldest_item_seconds', 'gauge', `{${b}} 0.5`, `{${a}} 2.5`, ' 0'),
     ...family('queue_completed_jobs', 'gauge', `{${b}} 50`, `{${a}} 5`),
@@ -171,14 +178,17 @@ test('the first 100 schedules have their own series, and the others share one', 
     ),
     ...family('schedule_overdue_seconds', 'gauge', overdue),
   ]
-  t.deepEqual(scheduleLines([], true), [])
-  t.deepEqual(bare(scheduleLines(all, false)), lines('', 102, ' 1.5'))
   t.deepEqual(
-    bare(scheduleLines(all, true)).filter((line) => !line.includes('"/1')),
+    scheduleLines([], () => true),
+    [],
+  )
+  t.deepEqual(bare(scheduleLines(all, () => false)), lines('', 102, ' 1.5'))
+  t.deepEqual(
+    bare(scheduleLines(all, () => true)).filter((line) => !line.includes('"/1')),
     lines('', 2, ' 1.5'),
   )
   t.deepEqual(
-    bare(scheduleLines(all.slice(0, 1), true)),
+    bare(scheduleLines(all.slice(0, 1), () => true)),
     lines('schedule="/201",', 1, '{schedule="/201"} 1.5'),
   )
 })
@@ -210,8 +220,8 @@ test('an adopted replica adds only the metrics of a leader, unless the directory
   )
   t.teardown(() => metrics.close())
   const scrape = async (url: string, pattern: RegExp): Promise<string[]> =>
-    bare(String((await metrics.answerTo({ url } as never, true)).body).split('\n')).filter((line) =>
-      pattern.test(line),
+    bare(String((await metrics.answerTo({ url } as never, () => true)).body).split('\n')).filter(
+      (line) => pattern.test(line),
     )
   const names = `forwards_received_total proposals_total commits_before_own_disk_total
     session_expiries_total containers_deleted_total ttl_deleted_total known_deaths_total
@@ -232,7 +242,7 @@ test('an adopted replica adds only the metrics of a leader, unless the directory
       'member_answers{member="3"} 0',
     ],
   )
-  t.deepEqual(await metrics.answerTo({ url: '/metrics?scope=' } as never, true), {
+  t.deepEqual(await metrics.answerTo({ url: '/metrics?scope=' } as never, () => true), {
     status: 400,
     body: "the parameter 'scope' must be 'directory', or be left out\n",
   })

@@ -4,7 +4,6 @@ import { existsSync } from 'node:fs'
 import type { IncomingMessage } from 'node:http'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
-import { admin } from '../../../lib/admin/index.js'
 import type { AdminHandler, AdminOptions } from '../../../lib/admin/index.js'
 import type { RecipeReport, RecipesReport } from '../../../lib/admin/console/recipe-report.js'
 import { Directory } from '../../../lib/admin/directory.js'
@@ -15,7 +14,7 @@ import type { Session } from '../../../lib/index.js'
 import { Queue } from '../../../lib/recipes/index.js'
 import type { Ensemble } from '../../../lib/testing/index.js'
 import { world } from '../testing/support.js'
-import { ask } from './support.js'
+import { ask, unlocked } from './support.js'
 import type { Asked } from './support.js'
 import { queueOfKind } from '../recipes/queue/item-kinds.js'
 
@@ -38,7 +37,7 @@ async function scene(
 ): Promise<Scene> {
   const ensemble = await world(t, { size })
   const zk = await ensemble.join(1)
-  const handler = admin(zk, options)
+  const handler = unlocked(zk, options)
   t.teardown(() => handler.close())
   const recipes = async (): Promise<readonly RecipeReport[]> =>
     (JSON.parse((await ask(handler, '/api/recipes?all=1')).body) as RecipesReport).recipes
@@ -148,32 +147,26 @@ test('the console retries a dead letter only while its id is free, and deletes i
   t.like(await recipes(), [{ counts: { ...NONE, waiting: 1 }, waiters: [idAndKey] }])
 })
 
-const CLIENTS: readonly (readonly [name: string, AdminOptions, trusted: Asked, other: Asked])[] = [
-  ['with a token', { token: 't' }, { headers: { authorization: 'Bearer t' } }, {}],
-  ['without a token', {}, {}, { headers: { via: '1.1 proxy' } }],
-]
-
-for (const [name, options, trusted, other] of CLIENTS) {
-  test(`the metrics name queues only to a client that may read the status (${name})`, async (t) => {
-    const { zk, scrape } = await scene(t, options)
-    t.deepEqual(figuresIn(await scrape(other)), { counts: NONE, seconds: 0 })
-    for (const path of ['/secret', '/secret', '/secret "\\']) await new Queue(zk, path).put('')
-    const [named, totals] = await Promise.all([scrape(trusted), scrape(other)])
-    t.deepEqual(figuresIn(named, '/secret \\"\\\\').counts, { ...NONE, waiting: 1 })
-    t.deepEqual(figuresIn(named).counts, NONE)
-    t.deepEqual(figuresIn(totals).counts, { ...NONE, waiting: 3 })
-    t.notRegex(totals, /secret/)
-    if (existsSync(PROMTOOL)) execFileSync(PROMTOOL, ['check', 'metrics'], { input: named })
-  })
-}
+test('the metrics name queues only to a client that sends the token', async (t) => {
+  const [trusted, other] = [{ headers: { authorization: 'Bearer t' } }, {}]
+  const { zk, scrape } = await scene(t, { token: 't' })
+  t.deepEqual(figuresIn(await scrape(other)), { counts: NONE, seconds: 0 })
+  for (const path of ['/secret', '/secret', '/secret "\\']) await new Queue(zk, path).put('')
+  const [named, totals] = await Promise.all([scrape(trusted), scrape(other)])
+  t.deepEqual(figuresIn(named, '/secret \\"\\\\').counts, { ...NONE, waiting: 1 })
+  t.deepEqual(figuresIn(named).counts, NONE)
+  t.deepEqual(figuresIn(totals).counts, { ...NONE, waiting: 3 })
+  t.notRegex(totals, /secret/)
+  if (existsSync(PROMTOOL)) execFileSync(PROMTOOL, ['check', 'metrics'], { input: named })
+})
 
 test('the metrics name the 100 largest queues, and sum the others', async (t) => {
   const queues = Array.from({ length: 300 }, (_, index) => {
     return { path: `/${index}`, counts: { ...NONE, dead: index }, oldestAgeMs: index * 1000 }
   })
   const summary = await summarize(queues)
-  const totals = queueLines(summary, false).join('\n')
-  const named = queueLines(summary, true).join('\n')
+  const totals = queueLines(summary, () => false).join('\n')
+  const named = queueLines(summary, () => true).join('\n')
   t.is(named.match(/seconds\{queue=/g)?.length, 100)
   t.deepEqual(figuresIn(named, '/200'), { counts: { ...NONE, dead: 200 }, seconds: 200 })
   t.deepEqual(figuresIn(named), { counts: { ...NONE, dead: 19_900 }, seconds: 199 })
@@ -210,7 +203,7 @@ test.serial('concurrent scrapes share one scan, which lets the event loop run', 
   }
   Object.defineProperty(znodes, Symbol.iterator, { value: endless, configurable: true })
   const request = { url: '/metrics' } as IncomingMessage
-  await Promise.all([metrics.answerTo(request, true), metrics.answerTo(request, false)])
+  await Promise.all([metrics.answerTo(request, () => true), metrics.answerTo(request, () => false)])
   Reflect.deleteProperty(znodes, Symbol.iterator)
   t.is(scans, 1)
   t.true(ticks >= 2)

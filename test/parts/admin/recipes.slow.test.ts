@@ -3,7 +3,6 @@
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { Smallest } from '../../../lib/admin/console/smallest.js'
-import { admin } from '../../../lib/admin/index.js'
 import type { RecipeReport, RecipesReport } from '../../../lib/admin/console/recipe-report.js'
 import { inSlices } from '../../../lib/admin/slices.js'
 import type { Session } from '../../../lib/index.js'
@@ -25,7 +24,7 @@ import {
   shards,
 } from '../../../lib/recipes/index.js'
 import { world } from '../testing/support.js'
-import { ask } from './support.js'
+import { ask, unlocked } from './support.js'
 
 interface Scene {
   readonly advance: (ms: number) => Promise<unknown>
@@ -40,7 +39,7 @@ interface Scene {
 async function scene(t: ExecutionContext): Promise<Scene> {
   const three = await world(t)
   const [one, two] = [await three.join(1), await three.join(2)]
-  const handler = admin(one)
+  const handler = unlocked(one)
   t.teardown(() => handler.close())
   const recipes = async (query = ''): Promise<RecipesReport> => {
     await one.sync()
@@ -274,7 +273,7 @@ test('items and dead letters have their data, and a dead letter can be retried o
     deadLetters: [{ data: 'second', error: 'no second address', attempts: 1 }, { data: 'first' }],
   })
   const [second = '', first = ''] = found?.deadLetters?.map(({ znode }) => znode) ?? []
-  const [writer, reader] = [admin(one, { write: true }), admin(one)]
+  const [writer, reader] = [unlocked(one, { write: true }), unlocked(one)]
   t.teardown(() => [writer, reader].forEach((handler) => handler.close()))
   const settle = async (
     method: string,

@@ -10,49 +10,32 @@ import { bodyOf } from '../../../lib/admin/console/znode-writes.js'
 import { refusedClient, refusedMethod, refusedWrite } from '../../../lib/admin/guard.js'
 import { candidatesOf } from '../../../lib/admin/shown-text.js'
 
-function requestOf(headers: object, remoteAddress = '127.0.0.1'): IncomingMessage {
-  return {
-    method: 'PUT',
-    headers: { host: 'localhost', ...headers },
-    socket: { remoteAddress },
-  } as never
+function requestOf(headers: object): IncomingMessage {
+  return { method: 'PUT', headers } as never
 }
-
-test('without a token, both the address and the host must be those of this machine', (t) => {
-  const refusal = {
-    status: 403,
-    body: 'only clients on this machine get this, unless the option `token` is set\n',
-  }
-  const local = [
-    ...['127.1.2.3', '::ffff:127.0.0.1', '::1'].map((address) => requestOf({}, address)),
-    ...['LOCALHOST:8080', '127.10.20.30', '[::1]:80'].map((host) => requestOf({ host })),
-  ]
-  const foreign = [
-    ...['10.127.0.1', '::12', '1::1', ''].map((address) => requestOf({}, address)),
-    ...['localhost.test', 'a.localhost', '127.0.0.1.test', undefined].map((host) =>
-      requestOf({ host }),
-    ),
-    ...['forwarded', 'x-forwarded-for', 'x-forwarded-host', 'x-real-ip', 'via'].map((name) =>
-      requestOf({ [name]: '' }),
-    ),
-  ]
-  for (const request of local) t.is(refusedClient(request, undefined), undefined)
-  for (const request of foreign) t.deepEqual(refusedClient(request, undefined), refusal)
-})
 
 test('a missing token, a wrong method and a write of another site each get their reason', (t) => {
   for (const headers of [{ authorization: 'bearer  key' }, { 'x-vivarium-token': 'key' }])
-    t.is(refusedClient(requestOf(headers), 'key\n'), undefined)
+    t.is(
+      refusedClient(requestOf(headers), () => 'key\n'),
+      undefined,
+    )
   for (const authorization of [undefined, 'key', 'Not Bearer key', 'Bearer keys'])
-    t.deepEqual(refusedClient(requestOf({ authorization }), 'key'), {
-      status: 401,
-      body: 'send the token as Authorization: Bearer …\n',
-    })
-  t.deepEqual(refusedClient(requestOf({ 'x-vivarium-token': '' }), 'key'), {
-    status: 403,
-    type: 'application/json; charset=utf-8',
-    body: '{"error":"BAD_TOKEN","message":"x-vivarium-token does not have the token"}\n',
-  })
+    t.deepEqual(
+      refusedClient(requestOf({ authorization }), () => 'key'),
+      {
+        status: 401,
+        body: 'send the token as Authorization: Bearer …\n',
+      },
+    )
+  t.deepEqual(
+    refusedClient(requestOf({ 'x-vivarium-token': '' }), () => 'key'),
+    {
+      status: 403,
+      type: 'application/json; charset=utf-8',
+      body: '{"error":"BAD_TOKEN","message":"x-vivarium-token does not have the token"}\n',
+    },
+  )
   for (const [allow, why] of [
     ['GET, HEAD', 'this path is read-only'],
     ['POST, DELETE', 'use POST, DELETE'],
@@ -63,20 +46,15 @@ test('a missing token, a wrong method and a write of another site each get their
       headers: { allow },
     })
   const other = 'a page of another site may not write'
-  const origin = `${other}: the origin http://a.test is not the host localhost. Behind a proxy, set the option \`token\`, and enter the token in the page`
   const rows: [headers: object, reason?: string][] = [
     [{}],
-    [{ origin: 'https://localhost' }],
-    [{ origin: 'http://localhost' }],
-    [{ origin: 'http://a.test', 'sec-fetch-site': 'same-origin' }],
-    [{ origin: 'http://a.test', 'x-vivarium-token': 'key' }],
-    [{ origin: 'http://a.test', authorization: 'Bearer key' }, origin],
+    [{ 'sec-fetch-site': 'same-origin' }],
     [{ 'sec-fetch-site': 'same-site', 'x-vivarium-token': 'key' }, other],
     [{ 'x-vivarium-write': undefined }, 'a write needs the header x-vivarium-write: 1'],
   ]
   for (const [headers, reason] of rows)
     t.deepEqual<unknown, unknown>(
-      refusedWrite(requestOf({ 'x-vivarium-write': '1', ...headers }), 'key'),
+      refusedWrite(requestOf({ 'x-vivarium-write': '1', ...headers })),
       reason && { status: 403, body: `${reason}\n` },
     )
 })
@@ -160,7 +138,10 @@ test('the health checks of a client follow its state, and it has no console', as
   ] as const
   const request = requestOf({})
   for (const [session, ...reasons] of rows) {
-    const pages = clientPages({ id: 7, scope: { prefix: '' }, ...session } as never, undefined)
+    const pages = clientPages(
+      { id: 7, scope: { prefix: '' }, ...session } as never,
+      () => undefined,
+    )
     pages.close()
     t.deepEqual(
       ['/livez', '/readyz', '/servingz'].map((path) => pages.open[path]?.(request)),

@@ -1,16 +1,15 @@
 // A cron run that fails, is interrupted or is missed shows in the metrics of other processes.
 import test from 'ava'
-import { admin } from '../../../lib/admin/index.js'
 import { scheduleLines } from '../../../lib/admin/schedule-metrics.js'
 import type { Shared } from '../../../lib/index.js'
 import { inBoth, services } from '../open/support.js'
-import { ask } from './support.js'
+import { ask, unlocked } from './support.js'
 
 const EVERY_MINUTE = '* * * * *'
 
 /** About 25 s of virtual time pass meanwhile. */
 async function scrape(shared: Shared): Promise<Record<string, number>> {
-  const handler = admin(shared)
+  const handler = unlocked(shared)
   const { body } = await ask(handler, '/metrics')
   handler.close()
   const series = /^vivarium_schedule_\w+\{schedule="\/schedules\/s"(?:,reason="(\w+)")?\} (.+)$/gm
@@ -97,6 +96,8 @@ test('the series without a label covers the schedules that are not named', (t) =
     lost: { failed: 1 },
     overdueMs: 0,
   }))
-  t.true(scheduleLines(all, true).includes('vivarium_schedule_lost_runs_total{reason="failed"} 3'))
-  t.notRegex(scheduleLines(all, false).join(), /schedule=/)
+  t.true(
+    scheduleLines(all, () => true).includes('vivarium_schedule_lost_runs_total{reason="failed"} 3'),
+  )
+  t.notRegex(scheduleLines(all, () => false).join(), /schedule=/)
 })

@@ -2,17 +2,16 @@
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import type { Session } from '../../../lib/index.js'
-import { admin } from '../../../lib/admin/index.js'
 import { shortName } from '../../../lib/app/api/short-name.js'
 import { escaped } from '../../../lib/core/base/brief.js'
 import { namedPath } from '../../../lib/recipes/common/named-paths.js'
 import { Queue, Store } from '../../../lib/recipes/index.js'
 import { world } from '../testing/support.js'
-import { ask } from './support.js'
+import { ask, unlocked } from './support.js'
 
 test('a search finds paths and data in any letter case, but nothing that the session may not read', async (t) => {
   const zk = await (await world(t, { size: 1 })).join(1)
-  const handler = admin(zk)
+  const handler = unlocked(zk)
   t.teardown(() => handler.close())
   const acl = [{ perms: 4, scheme: 'world', id: 'anyone' }]
   await zk.create('/a', `${'x'.repeat(99)}Ärger (1.5)`)
@@ -52,7 +51,7 @@ async function consoleOf(t: ExecutionContext): Promise<{
   get: (route: string, given: Record<string, string>) => Promise<Record<string, unknown>>
 }> {
   const zk = await (await world(t, { size: 1 })).join(1)
-  const handler = admin(zk)
+  const handler = unlocked(zk)
   t.teardown(() => handler.close())
   const get = async (route: string, given: Record<string, string>): Promise<never> => {
     const { body } = await ask(handler, `/api/${route}?${new URLSearchParams(given).toString()}`)
@@ -112,7 +111,7 @@ test.serial(
 
 test('the report of a znode has its time to live, and says if it is a container', async (t) => {
   const zk = await (await world(t, { size: 1 })).join(1)
-  const handler = admin(zk)
+  const handler = unlocked(zk)
   t.teardown(() => handler.close())
   await zk.create('/short', '', { ttl: 654_321 })
   await zk.create('/box', '', { container: true })

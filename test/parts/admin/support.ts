@@ -3,6 +3,23 @@ import { once } from 'node:events'
 import { createServer, request } from 'node:http'
 import type { IncomingHttpHeaders, OutgoingHttpHeaders, RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import { admin } from '../../../lib/admin/index.js'
+import type { AdminHandler, AdminOptions } from '../../../lib/admin/index.js'
+import type { SharedSource } from '../../../lib/app/session/service.js'
+
+type Source = Parameters<typeof admin>[0] | SharedSource
+
+/** Like `admin`, but without the option `token` every request counts as one with the token. */
+export function unlocked(from: Source, options: AdminOptions = {}): AdminHandler {
+  // No overload of `admin` takes the union of both kinds of source.
+  const handler = admin(from as SharedSource, { ...options, token: options.token ?? 'key' })
+  if (options.token !== undefined) return handler
+  const withToken = (...[asked, ...rest]: Parameters<AdminHandler>): void => {
+    asked.headers.authorization = 'Bearer key'
+    handler(asked, ...rest)
+  }
+  return Object.assign(withToken, { close: () => handler.close() })
+}
 
 export interface Answer {
   readonly status: number | undefined

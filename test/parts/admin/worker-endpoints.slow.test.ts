@@ -56,7 +56,7 @@ test('a port stays shared once another worker was seen on it, but not for a repl
   ]
   for (const [members, series] of rows) {
     others = members
-    const { body } = await metrics.answerTo(requestAt('/socket'), true)
+    const { body } = await metrics.answerTo(requestAt('/socket'), () => true)
     t.deepEqual(String(body).match(/(?<=^vivarium_requests_total).*/gm), series)
   }
 })

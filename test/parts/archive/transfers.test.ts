@@ -138,7 +138,10 @@ test.serial(
     t.deepEqual(fs.readdirSync(dir), staying)
     await t.throwsAsync(list(join(dir, 'none')), { message: /none does not exist. Mount it/ })
     await t.throwsAsync(list(join(dir, young)), { code: 'ENOTDIR' })
-    replace(t, fs, 'stat', failWith('ENOENT'))
+    const { stat } = fs
+    replace(t, fs, 'stat', (path: string, done: never) =>
+      path === dir ? stat(path, done) : (failWith('ENOENT') as typeof stat)(path, done),
+    )
     t.deepEqual(await list(dir), staying)
   },
 )
@@ -160,7 +163,7 @@ onUnix.serial('a file is synced before it appears, also without hard links or fs
   archive.close()
   t.is(
     steps.splice(0).join(' '),
-    'open writeFile fsync close link rm open fsync close open read read close end',
+    'open stat writeFile fsync close link rm open fsync close open read read close end',
   )
   new FakeProcess(t, { permission: {} })
   replace(t, fs, 'fsync', failWith('EINVAL'))

@@ -29,7 +29,7 @@ test('the help is that of the manual, which `npm run docs -- api` regenerates', 
 test('a command accepts as many arguments as its usage shows', (t) => {
   const counts = [
     [0, 0, 'reload workers status recover revive top inspect'],
-    [0, 1, 'serve ls'],
+    [0, 1, 'serve ls console'],
     [1, 1, 'scale get stat rm watch backup restore'],
     [1, 2, 'create'],
     [2, 2, 'set'],

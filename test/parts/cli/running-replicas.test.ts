@@ -91,10 +91,11 @@ test('`status --dir` describes the archive', async (t) => {
     ],
   ] as const) {
     await writeArchiveReport(dir, TERM, report, true)
+    const code = 'failure' in report ? '1' : '0'
     const printed = await stage.run((output) => status({ dir }, output))
-    t.deepEqual(printed.slice(1), [...notes.map((note) => `vivarium: ${note}\n`), '0'])
+    t.deepEqual(printed.slice(1), [...notes.map((note) => `vivarium: ${note}\n`), code])
     const [first = '', , end] = await stage.run((output) => status({ dir }, output), true)
-    t.deepEqual([JSON.parse(first).archive, end], [report, '0'])
+    t.deepEqual([JSON.parse(first).archive, end], [report, code])
   }
 })
 

@@ -135,6 +135,10 @@ export class FakeSessions implements RemoteSessions {
     return this.values
   }
 
+  publicAmong(paths: Iterable<string>): string[] {
+    return [...paths]
+  }
+
   all(): [] {
     return []
   }

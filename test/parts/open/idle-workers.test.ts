@@ -3,7 +3,6 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import { channel } from 'node:diagnostics_channel'
 import { mock } from 'node:test'
 import test from 'ava'
-import { admin } from '../../../lib/admin/index.js'
 import { fetchExtras } from '../../../lib/admin/queue-extras.js'
 import { dataOfLimits } from '../../../lib/app/session/calls/quota.js'
 import { Client } from '../../../lib/client/session/client.js'
@@ -15,7 +14,7 @@ import { ensemble } from '../../virtual-time.js'
 import type { Ensemble } from '../../../lib/testing/index.js'
 import { ClientMachine } from '../../simulation/clients/client-machine.js'
 import { Gateways } from '../../simulation/clients/gateways.js'
-import { ask } from '../admin/support.js'
+import { ask, unlocked } from '../admin/support.js'
 import { connectFrom } from '../client/simulated.js'
 import { LIMIT_BYTES, oneVoter } from '../recipes/queue/small-state.js'
 import { inBoth, services } from './support.js'
@@ -40,14 +39,14 @@ inBoth(test, 'a queue with idle workers is in the console and the metrics', asyn
   for (const shared of [one, two]) shared.queue('mails').work(idle)
   await world.advance(1000)
   t.deepEqual(await fetchExtras(two.zk, MAILS), { workers: 2 })
-  const handler = admin(zk)
+  const handler = unlocked(zk)
   t.teardown(() => handler.close())
   const read = async (route: string) => JSON.parse((await ask(handler, `/api/${route}`)).body)
   const figures = { workers: 2, counts: { waiting: 0, running: 0, delayed: 0, dead: 0 } }
   t.like((await read('overview')).queues.rows, [{ name: 'mails', problems: [], ...figures }])
   t.like(await read(`queue?path=${MAILS}`), figures)
   t.like((await read('recipes?all=1')).recipes, [{ kind: 'queue', ...figures }])
-  for (const pages of [admin(zk), admin(two)]) {
+  for (const pages of [unlocked(zk), unlocked(two)]) {
     t.teardown(() => pages.close())
     const lines = (await ask(pages, '/metrics')).body.split('\n')
     t.true(lines.includes(`vivarium_queue_workers{queue="${MAILS}"} 2`))

@@ -22,7 +22,7 @@ import type { AddressInfo } from 'node:net'
 import { join as pathOf } from 'node:path'
 import { promisify } from 'node:util'
 import test from 'ava'
-import { admin, restore } from '../../../lib/admin/index.js'
+import { restore } from '../../../lib/admin/index.js'
 import type { ArchiveReport } from '../../../lib/app/archive/archive-report.js'
 import { Listing } from '../../../lib/app/archive/listing.js'
 import { writeLastBackup } from '../../../lib/app/archive/last-backup.js'
@@ -34,6 +34,8 @@ import { HAS_PROC, IS_WINDOWS } from '../../../lib/shell/platform/system.js'
 import { eventually, rootPath, temporaryDirectory, warningsLike } from '../../support.js'
 import type { Scope } from '../../support.js'
 import { Service } from './service.js'
+import { vivarium } from '../../parts/cli/support.js'
+import { unlocked } from '../../parts/admin/support.js'
 
 const execute = promisify(execFile)
 const CLI = rootPath('dist/module/cli.js')
@@ -58,7 +60,7 @@ function copy(from: string, to: string): void {
 }
 
 async function archiveStatusOf(scope: Scope, zk: Session): Promise<() => Promise<ArchiveReport>> {
-  const server = createServer(admin(zk)).listen(0, '127.0.0.1')
+  const server = createServer(unlocked(zk)).listen(0, '127.0.0.1')
   scope.teardown(() => server.close().closeAllConnections())
   await once(server, 'listening')
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/status`
@@ -313,13 +315,14 @@ test.serial(
     await using zk = await join({ dir, archive })
     const shown = await archiveStatusOf(t, zk)
     const says = async (pattern: RegExp): Promise<boolean> =>
-      pattern.test((await execute(process.execPath, [CLI, 'status', '--dir', dir])).stderr)
+      pattern.test((await vivarium(['status', '--dir', dir])).stderr)
     await eventually(
       'it fails',
       () => says(/no known backup[^]*backups fail: .*does not exist/),
       60_000,
     )
     t.regex((await shown()).failure!, /does not exist/)
+    t.is((await vivarium(['status', '--dir', dir])).code, 1)
     mkdirSync(archive)
     await eventually('it has saved', () => says(/last backup in the archive is \d+ s old/), 60_000)
     t.like(await shown(), { lastBackup: listingOf(archive).newestBackup!.name, failure: undefined })

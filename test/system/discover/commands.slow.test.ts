@@ -34,6 +34,19 @@ test('status names a leader that runs in another instance', async (t) => {
   t.regex(notes[1]!, new RegExp(`member ${idOf(leader)} leads`))
 })
 
+test('status exits with 1 while the service has two ensembles', async (t) => {
+  const [service, elsewhere] = [new Service(t), new Service(t)]
+  await service.start('a', { founders: 1 })
+  const other = await elsewhere.start('b', { founders: 1 })
+  const status = () => vivarium(['status', '--dir', pathOf(service.root, 'a')])
+  t.is((await status()).code, 0)
+  service.listed.push(...elsewhere.listed)
+  await eventually('it fails', async () => (await status()).code === 1)
+  t.regex((await status()).stderr, /this service has two ensembles: the instance at /)
+  await other.close()
+  await eventually('it succeeds again', async () => (await status()).code === 0)
+})
+
 test('after the loss of a majority, revive succeeds in one survivor, and the others follow', async (t) => {
   const service = new Service(t)
   const options = await Promise.all(

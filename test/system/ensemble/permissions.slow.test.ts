@@ -1,17 +1,27 @@
 /**
- * Permissions of directories: modes are respected, files are private, and a refused user learns the
- * reason.
+ * Permissions of directories: files are private whatever the directory's mode, and a refused user
+ * learns the reason.
  */
 import { spawnSync } from 'node:child_process'
-import { chmodSync, chownSync, mkdirSync, readdirSync, statSync } from 'node:fs'
+import {
+  chmodSync,
+  chownSync,
+  mkdirSync,
+  readdirSync,
+  readlinkSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import ava from 'ava'
+import { DirectoryArchive } from '../../../lib/app/archive/directory-archive.js'
+import { FileCalls } from '../../../lib/app/archive/file-calls.js'
 import { joinWith } from '../../../lib/app/join/join.js'
 import { afterMounts, testWithMounts } from '../../mounts.js'
 import { canRunAs } from '../../other-user.js'
 import { Remote, RemoteError } from '../remote.js'
 import type { RemoteOptions } from '../remote.js'
-import { temporaryDirectory } from '../../support.js'
+import { eventually, temporaryDirectory } from '../../support.js'
 
 /** One at a time: some need processes of several users. */
 const test = ava.serial
@@ -57,7 +67,7 @@ async function refusalOf(remote: Remote, dir: string): Promise<string> {
   }
 }
 
-test('existing files keep their mode, and new directories and files are private', async (t) => {
+test('an existing directory keeps its mode, and new directories and files are private', async (t) => {
   const base = temporaryDirectory(t)
   const existing = made(0o755, 0, base, 'existing')
   const usual = { wrapper: ['sh', '-c', 'umask 002 && exec "$0" "$@"'] }
@@ -115,7 +125,7 @@ withOtherUsers(
     await (await joinWith({ dir: team }, {})).close()
     for (const name of ['ensemble.json', '1.db', '1.lock']) {
       const path = join(team, name)
-      const mode = name === 'ensemble.json' ? 0o600 : 0o644
+      const mode = name === 'ensemble.json' ? 0o600 : 0o640
       chmodSync(path, mode)
       await expectRefusal(
         team,
@@ -137,20 +147,63 @@ testWithMounts('the error for a read-only file system says that it is read-only'
   t.is(await remote.release(), 0)
 })
 
-test('a directory that everybody may write to causes a warning, and one common to all users is refused for a new ensemble', async (t) => {
+test('a directory in which other users could replace the data is refused', async (t) => {
   const base = temporaryDirectory(t)
-  const warnings: string[] = []
-  const onWarning = ({ name, message }: Error): void => {
-    if (name === 'VivariumWarning' && message.includes('every user')) warnings.push(message)
-  }
-  process.on('warning', onWarning)
-  t.teardown(() => process.off('warning', onWarning))
   const open = made(0o777, 0, base, 'open')
+  // Nobody else can enter `base` yet.
   await (await joinWith({ dir: open }, {})).close()
-  t.is(warnings.length, 1)
-  t.regex(warnings[0]!, new RegExp(`${open} \\(mode 0777\\)`))
-  t.is(modeOf(open), '777')
+  chmodSync(base, 0o755)
+  const refusal = { code: 'STORAGE', message: /every user .*mode 0777.*chmod o-w/ }
+  const archive = new DirectoryArchive(open, new FileCalls(false))
+  await t.throwsAsync(joinWith({ dir: open }, {}), refusal)
+  await t.throwsAsync(archive.list(new AbortController().signal), refusal)
+  chmodSync(open, 0o775)
+  await (await joinWith({ dir: open }, {})).close()
+})
 
+withOtherUsers('a world-writable volume works in a container, and only there', async (t) => {
+  const base = temporaryDirectory(t)
+  chmodSync(base, 0o755)
+  for (const mode of [0o777, 0o2777]) {
+    const dir = made(mode, TEAM, base, `empty dir ${mode}`)
+    const mounted = ['sh', '-c', `mount --bind "${dir}" "${dir}" && exec "$0" "$@"`]
+    const start = (...flags: string[]): Remote =>
+      Remote.start(t, { wrapper: ['unshare', '-m', ...flags, ...mounted, ...as(20_001).wrapper!] })
+    if (readlinkSync('/proc/self/ns/pid') === 'pid:[4026531836]')
+      t.regex(await refusalOf(start(), dir), /every user/)
+    const container = start('--pid', '--fork', '--kill-child', '--mount-proc')
+    t.is(await refusalOf(container, dir), 'joined')
+    t.is(await container.close(), 0)
+    // A file that another user of the container has planted.
+    writeFileSync(join(dir, '1.db-wal'), '')
+    chownSync(join(dir, '1.db-wal'), 20_002, 20_002)
+    chmodSync(join(dir, '1.db-wal'), 0o666)
+    const next = start('--pid', '--fork', '--kill-child', '--mount-proc')
+    t.regex(await refusalOf(next, dir), /1\.db-wal belongs to user 20002/)
+  }
+})
+
+test('the files of a copy are closed to other users, and so are those of an archive', async (t) => {
+  const base = temporaryDirectory(t)
+  const [dir, archive] = [made(0o755, 0, base, 'data'), made(0o755, 0, base, 'archive')]
+  await (await joinWith({ dir }, {})).close()
+  writeFileSync(join(dir, 'notes.txt'), '')
+  for (const name of ['1.db', 'notes.txt']) chmodSync(join(dir, name), 0o644)
+  const wrapper = ['sh', '-c', 'umask 0 && exec "$0" "$@"']
+  const remote = await Remote.join(t, { dir, archive }, { wrapper })
+  await eventually('it has saved', () => readdirSync(dir).includes('archiving-report.json'))
+  t.is(await remote.close(), 0)
+  const open = readdirSync(dir).filter((name) => modeOf(join(dir, name)) !== '600')
+  t.deepEqual([open, modesIn(archive)], [['notes.txt'], ['600']])
+
+  const shared = made(0o770, 0, base, 'shared')
+  const files = new DirectoryArchive(shared, new FileCalls(false))
+  await files.create('a', new Blob(['a']), new AbortController().signal)
+  t.deepEqual(modesIn(shared), ['660'])
+})
+
+test('a directory that is common to all users is refused for a new ensemble', async (t) => {
+  const base = temporaryDirectory(t)
   const common = made(0o1777, 0, base, 'common')
   await t.throwsAsync(joinWith({ dir: common }, {}), {
     code: 'STORAGE',
@@ -162,5 +215,4 @@ test('a directory that everybody may write to causes a warning, and one common t
   await (await joinWith({ dir: common }, {})).close()
   chmodSync(common, 0o1777)
   await (await joinWith({ dir: common }, {})).close()
-  t.is(warnings.length, 2)
 })

@@ -47,10 +47,11 @@ function notOf(uid: number, dir: string): string[] {
 
 for (const [uid, mode] of [
   [USER, 0o700],
-  [0, 0o777],
+  [0, 0o770],
 ] as const)
   test(`root works beside a service, and leaves it no file: mode ${mode.toString(8)}`, async (t) => {
     const dir = directory(t, uid, mode)
+    fs.chownSync(dir, uid, USER)
     const service = await Remote.join(t, { dir }, SERVICE)
     const script = await Remote.join(t, { dir })
     await script.call('create', '/a', 'of root')
@@ -159,6 +160,7 @@ test('root that cannot give files away, or could not use them then, works alone'
 
 test('root keeps its files in a directory that is anybody’s', async (t) => {
   const dir = directory(t, USER, 0o777)
+  fs.chmodSync(join(dir, '..'), 0o700)
   await (await Remote.join(t, { dir })).call('create', '/a', '')
   t.deepEqual(notOf(0, dir), [])
 })

@@ -1,6 +1,6 @@
 // The program of docs/running/console.md serves the console in a Fastify with default options.
 import test from 'ava'
-import { symlinkSync, writeFileSync } from 'node:fs'
+import { readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { readPage } from '../../repository/pages.js'
 import { Child, freePorts, rootPath } from '../../support.js'
@@ -23,14 +23,16 @@ test('the console reads and writes in Fastify, whose other routes keep their par
   writeFileSync(join(cwd, 'service.mjs'), `${code}console.log('ready')`)
   await Child.start(t, 'service.mjs', [], { cwd }).said('ready')
 
+  const token = { 'x-vivarium-token': readFileSync(join(cwd, 'data/console.token'), 'utf8').trim() }
+
   async function request(path: string, init?: RequestInit): Promise<string> {
-    const response = await fetch(`http://localhost:${port}${path}`, init)
+    const response = await fetch(`http://localhost:${port}${path}`, { headers: token, ...init })
     const text = await response.text()
     t.true(response.ok, `${path}: ${text}`)
     return text
   }
   function post(path: string, type: string, body = ''): Promise<string> {
-    const headers = { 'x-vivarium-write': '1', 'content-type': type }
+    const headers = { ...token, 'x-vivarium-write': '1', 'content-type': type }
     return request(path, { method: 'POST', headers, body })
   }
 

@@ -163,7 +163,9 @@ async function command(...args: string[]): Promise<string> {
 }
 
 async function request(path: string): Promise<string> {
-  const response = await fetch(`http://127.0.0.1:${port}${path}`)
+  const response = await fetch(`http://127.0.0.1:${port}${path}`, {
+    headers: { authorization: 'Bearer key' },
+  })
   const body = await response.text()
   assert(response.ok, `${path} has the status ${response.status}: ${body}`)
   return body

@@ -29,7 +29,7 @@ const shared = await open({ onError: (error) => fail('onError', error) })
 const zk = shared.zk as Session
 const [queue, store] = [shared.queue<{ n: number }>(LARGE), shared.store(LARGE)]
 const [mails, logins] = [shared.queue<number>('mails'), shared.store<number>('logins')]
-const server = createServer(admin(shared)).listen(port, '127.0.0.1')
+const server = createServer(admin(shared, { token: 'key' })).listen(port, '127.0.0.1')
 
 /** The jobs that have run, or the keys that were read, since the last line. */
 const seen: number[] = []

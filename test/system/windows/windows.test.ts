@@ -184,8 +184,10 @@ test('members over TCP serve a client, the console and the command', async (t) =
   const server = http.createServer(admin(members[1]!)).listen(port + 2, '127.0.0.1')
   t.teardown(() => server.close().closeAllConnections())
   await once(server, 'listening')
+  const token = (await command(t, 'console', '--dir', dirs[1]!)).stdout.split('=')[1]!.trim()
+  const headers = { authorization: `Bearer ${token}` }
   for (const path of ['/', '/api/recipes', '/metrics'])
-    t.is((await fetch(`http://127.0.0.1:${port + 2}${path}`)).status, 200, path)
+    t.is((await fetch(`http://127.0.0.1:${port + 2}${path}`, { headers })).status, 200, path)
 })
 
 test('what Windows lacks is refused by name', async (t) => {

@@ -176,7 +176,7 @@ export class Instance {
     const advised =
       own === undefined || this.#advice === undefined ? own : `${own}. ${this.#advice}`
     const waitingFor = isEmpty ? (this.#proposal?.waitingFor ?? 'an ensemble to join') : advised
-    return { ...status, waitingFor, isSettled: this.#isSettled }
+    return { ...status, waitingFor, isSettled: this.#isSettled, ...this.#roster.other }
   }
 
   /** @param loaded  `undefined` while the disk is being loaded. */
@@ -187,6 +187,7 @@ export class Instance {
         return this.#roster.onListed(now.mono, input.addresses, input.failure)
       case 'descriptor':
         this.#roster.onDescriptor(now.mono, input.address, input.descriptor, input.failure)
+        if (loaded && this.#roster.findOther(this.descriptorOf(loaded))) loaded.reportStatus()
         if (loaded === undefined || input.descriptor?.service !== this.#options.service) return
         this.#warn(now, warningOf(this.descriptorOf(loaded), input.descriptor))
         if (this.#options.isAddressDerived === true)

@@ -6,6 +6,7 @@
 import { DESCRIPTOR_ADDRESSES_MAX } from '../../protocol/descriptor.js'
 import type { NodeDescriptor } from '../../protocol/descriptor.js'
 import type { InstanceEffect } from './events.js'
+import { isApart } from './neighbors.js'
 
 export interface Pace {
   readonly lookUpMs: number
@@ -49,6 +50,8 @@ export const MEMORY_MS = 30_000
 export class Roster {
   /** The start time of the last completed lookup. */
   listedAt: number = -Infinity
+  /** The field of the status that names an instance of another ensemble, if there is one. */
+  other: { readonly otherEnsembleAt: string } | undefined
   readonly #service: string
   readonly #emit: (effect: InstanceEffect) => void
   readonly #entries = new Map<string, Entry>()
@@ -98,6 +101,14 @@ export class Roster {
       Number(descriptor.leader === descriptor.id) + Number(descriptor.voter)
     const descriptors = this.descriptors.toSorted((a, b) => rank(b) - rank(a))
     return descriptors.slice(0, DESCRIPTOR_ADDRESSES_MAX).map(({ address }) => address)
+  }
+
+  /** Updates `other`. Returns true if it has changed. */
+  findOther(own: NodeDescriptor): boolean {
+    const address = this.descriptors.find((each) => isApart(own, each))?.address
+    if (address === this.other?.otherEnsembleAt) return false
+    this.other = address === undefined ? undefined : { otherEnsembleAt: address }
+    return true
   }
 
   /** The descriptors of the listed instances that have data under another service name. */
