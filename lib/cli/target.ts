@@ -6,7 +6,7 @@ import { resolve } from 'node:path'
 import { warnIfUnexpanded } from '../app/api/unexpanded-path.js'
 import { assert } from '../core/base/assert.js'
 import { deploymentOf } from '../open/open-options.js'
-import { warnOfUnknownVariables } from '../open/unknown-variables.js'
+import { checkVariableNames } from '../open/unknown-variables.js'
 import { Variables } from '../open/variables.js'
 import { flagValue } from './command.js'
 import type { Flags } from './command.js'
@@ -62,7 +62,7 @@ function targetOf(flags: Flags, output: Output): Target {
   if (dir === '') throw usageFailure('--dir is empty: expected a directory')
   if (dir !== undefined) return { dir }
   if (connect !== undefined) return { connect }
-  warnOfUnknownVariables(process.env)
+  checkVariableNames(process.env)
   const variables = new Variables(process.env)
   const deployment = deploymentOf({}, variables)
   if (deployment.kind === 'client') {

@@ -71,7 +71,10 @@ export class Lifecycle {
 
   async #drain(timeoutMs: number): Promise<void> {
     this.#isServing = false
-    await this.#session?.drain({ timeout: timeoutMs })
-    this.#drained.resolve()
+    try {
+      await this.#session?.drain({ timeout: timeoutMs })
+    } finally {
+      this.#drained.resolve()
+    }
   }
 }

@@ -6,7 +6,6 @@
 import { badArguments, checkFunction, checkOptions, describe } from '../app/api/arguments.js'
 import { without } from '../core/base/option-set.js'
 import type { OptionSet } from '../core/base/option-set.js'
-import { warnOnce } from '../app/api/warning.js'
 import { JOIN_OPTIONS, checkElectionTimeout } from '../app/join/join-options.js'
 import type { AttachOptions, JoinOptions } from '../app/join/join-options.js'
 import { checkSameVersion, isCoordinator } from '../app/session/coordinator.js'
@@ -37,11 +36,11 @@ export const DEFAULT_DIR = './data'
  * - Security: `secret` (`VIVARIUM_SECRET`), `acceptSecret` (`VIVARIUM_ACCEPT_SECRET`), `auth`
  *   (`VIVARIUM_AUTH`, as `user:password`) and `tls` (`VIVARIUM_TLS`, a directory with `ca.crt`,
  *   `tls.crt` and `tls.key`, of which a client needs only the first).
- * - Backups: `archive` (`VIVARIUM_ARCHIVE`) and `autoRestore` (`VIVARIUM_AUTO_RESTORE`).
+ * - Backups: `archive` (`VIVARIUM_ARCHIVE`).
  *
  * An empty variable counts as absent, and blanks and quotes around a value are ignored. The two
  * secrets keep their quotes, and `VIVARIUM_SECRET` must not be empty. An unknown variable that
- * starts with `VIVARIUM_` causes a warning.
+ * starts with `VIVARIUM_` causes `BAD_ARGUMENTS`.
  *
  * `VIVARIUM_CONNECT` contradicts `dir`. So call `open()` without a directory if the variables are
  * to choose the deployment.
@@ -173,14 +172,12 @@ export function deploymentOf(options: OpenOptions, variables: Variables): Deploy
       `${one} makes this process a client, but ${other} makes it a replica. Leave out one of them`,
     )
   }
-  const archiveOptions = ['archive', 'autoRestore'] as const
-  const unused = archiveOptions.filter((name) => options[name] !== undefined)
-  for (const name of [
-    ...unused.map((each) => `option '${each}'`),
-    ...variables.setAmong(archiveOptions),
-  ])
-    warnOnce(
-      `${name} has no effect in a client: the servers have the data, and only they can make backups`,
+  // The option `connect` overrides the variables of a replica as a whole.
+  const isOverridden = variables.firstReplicaVariable() !== undefined
+  const { archive = isOverridden ? undefined : variables.archive() } = options
+  if (archive !== undefined)
+    throw badArguments(
+      `${variables.sourceOf('archive')} has no effect in a client: the servers have the data, and only they can make backups. Set it there instead`,
     )
   // The servers' `electionTimeout` gives a client the same defaults.
   const { sessionTimeout = checkElectionTimeout(options.electionTimeout).sessionTimeoutMs } =
@@ -212,13 +209,13 @@ export function replicaOptionsOf(options: Partial<JoinOptions>, variables: Varia
     id = variables.id(),
     discover = variables.discover(),
     archive = variables.archive(),
-    autoRestore = variables.autoRestore(),
   } = options
-  const common = { ...options, dir, secret, acceptSecret, tls, archive, autoRestore }
+  const common = { ...options, dir, secret, acceptSecret, tls, archive }
   if (discover !== undefined)
     return instanceOptionsOf({ ...common, discover, peers, id }, variables)
-  for (const name of variables.setAmong(['advertise', 'founders', 'name', 'voters', 'zone']))
-    warnOnce(`${name} has no effect without VIVARIUM_DISCOVER or the option 'discover'`)
+  const [idle] = variables.setAmong(['advertise', 'founders', 'name', 'voters', 'zone'])
+  if (idle !== undefined)
+    throw badArguments(`${idle} has no effect without VIVARIUM_DISCOVER or the option 'discover'`)
   const { listen = variables.listen(), size = variables.size() } = options
   const source = (name: string): string => variables.sourceOf(name)
   if (peers === undefined) {

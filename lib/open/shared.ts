@@ -536,6 +536,7 @@ export class Shared<S extends Coordinator = Coordinator> {
    * @param options `timeout` is the time in ms that running jobs get, 7,000 by default.
    * @returns `false` if jobs were still running at the timeout. Their signals are then aborted, and
    *   a warning names them.
+   * @throws ZooKeeperError `STORAGE` or `FOREIGN_CLUSTER` if the last backup to an `archive` fails.
    * @example
    * ```ts
    * import { open } from 'vivarium'
@@ -559,6 +560,7 @@ export class Shared<S extends Coordinator = Coordinator> {
    *
    * @param options `timeout` is the time in ms to wait for the ensemble, 2,000 by default. Earlier
    *   writes get up to half of it.
+   * @throws ZooKeeperError `STORAGE` or `FOREIGN_CLUSTER` if the last backup to an `archive` fails.
    * @example
    * ```ts
    * import { open } from 'vivarium'

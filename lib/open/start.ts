@@ -14,7 +14,7 @@ import { checkOpenOptions, deploymentOf } from './open-options.js'
 import type { Deployment, OpenOptions } from './open-options.js'
 import { OpenService } from './open-service.js'
 import { Shared } from './shared.js'
-import { warnOfUnknownVariables } from './unknown-variables.js'
+import { checkVariableNames } from './unknown-variables.js'
 import { Variables } from './variables.js'
 import { Log } from '../app/api/log.js'
 
@@ -32,7 +32,7 @@ export async function start(
 ): Promise<Shared> {
   checkOpenOptions(options)
   const budget = checkElectionTimeout(options.electionTimeout)
-  warnOfUnknownVariables(values)
+  checkVariableNames(values)
   const variables = new Variables(values)
   const deployment = deploymentOf(options, variables)
   if (log.isEnabled) logDeployment(deployment, values)

@@ -1,14 +1,14 @@
 /**
- * Warns of environment variables that look like those of `open` but have no effect, such as
- * misspelled ones.
+ * Refuses environment variables that look like those of `open` but have no effect, such as
+ * misspelled ones. Without the intended variable, the process might run on data of its own.
  */
-import { warnOnce } from '../app/api/warning.js'
+import { badArguments } from '../app/api/arguments.js'
 
 const OPEN_NAMES =
-  'ACCEPT_SECRET ADVERTISE ARCHIVE AUTH AUTO_RESTORE CONNECT DIR DISCOVER FOUNDERS ID LISTEN NAME PEERS SECRET SIZE TLS TOKEN VOTERS ZONE'
+  'ACCEPT_SECRET ADVERTISE ARCHIVE AUTH CONNECT DIR DISCOVER FOUNDERS ID LISTEN NAME PEERS SECRET SIZE TLS TOKEN VOTERS ZONE'
 const LIBRARY_NAMES = 'DRAIN_MS LOCK_TOKEN NODE_FLAGS RSS_BYTES_MAX SIGHUP'
 const TEST_NAMES =
-  'TEST_.+ .+_GROUND COVERAGE EXIT_ROUNDS IN_THREAD QUICK SEEDS? SHORT THOROUGH TORTURE_MS'
+  'TEST_.+ .+_GROUND BUILD COVERAGE EXIT_ROUNDS HISTORY IN_THREAD QUICK SEEDS? SHORT THOROUGH TORTURE_MS'
 const KNOWN = new RegExp(
   `^VIVARIUM_(${[OPEN_NAMES, LIBRARY_NAMES, TEST_NAMES].join(' ').replaceAll(' ', '|')})$`,
 )
@@ -22,13 +22,14 @@ const SERVICE_LINK = /^\w+_(SERVICE_(HOST|PORT)|PORT_\d+_|PORT=(tcp|udp|sctp):)/
  */
 const SIMILAR = /\bviv[a-z]{3,5}m[_.-]\w+/i
 
-export function warnOfUnknownVariables(values: Readonly<Record<string, string | undefined>>): void {
+/** @throws TypeError (`BAD_ARGUMENTS`) for the first such variable. */
+export function checkVariableNames(values: Readonly<Record<string, string | undefined>>): void {
   for (const [name, value = ''] of Object.entries(values)) {
     // The rest of the name is not shown, because a malformed line can put a secret there.
     const [shown] = SIMILAR.exec(name) ?? []
     if (shown === undefined || value === '') continue
     if (KNOWN.test(name) || SERVICE_LINK.test(`${name}=${value}`)) continue
-    warnOnce(`open ignores the variable ${shown}: ${reasonFor(name, shown)}`)
+    throw badArguments(`unknown variable ${shown}: ${reasonFor(name, shown)}`)
   }
 }
 

@@ -35,10 +35,6 @@ export class Variables {
     return this.#read('archive', (text) => text)
   }
 
-  autoRestore(): boolean | undefined {
-    return this.#read('autoRestore', parseSwitch)
-  }
-
   connect(): string | undefined {
     return this.#read('connect', (text) => parseConnectString(text) && text)
   }
@@ -172,11 +168,6 @@ export class Variables {
 
 function variableOf(option: string): string {
   return `VIVARIUM_${option.replaceAll(/[A-Z]/g, '_$&').toUpperCase()}`
-}
-
-function parseSwitch(text: string): boolean {
-  if (/^(true|false)$/i.test(text)) return text.toLowerCase() === 'true'
-  throw new Error(`expected true or false, not ${describe(text)}`)
 }
 
 function parseCount(text: string): number {

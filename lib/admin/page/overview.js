@@ -163,7 +163,7 @@ export const overview = {
  * @param {Fragment} parameters
  * @param {Status} status
  */
-async function load({ filter }, { archive, bytes, bytesLimit, established, pathConflict }) {
+async function load({ filter }, { archive, bytes, bytesLimit, established }) {
   const [report, { members, isFromLeader }] = await Promise.all([
     read('api/overview', { filter }),
     read('api/members'),
@@ -178,7 +178,6 @@ async function load({ filter }, { archive, bytes, bytesLimit, established, pathC
     archive,
     filter,
     established,
-    pathConflict,
     used,
     away: members.filter(isAway).map(({ id }) => id),
   }
@@ -228,7 +227,6 @@ function attention(report) {
   /** @type {(Line | false)[]} */
   const found = [
     !established && ['bad', 'no leader', ensemble('The ensemble'), ' has no leader.'],
-    !!report.pathConflict && ['bad', 'two directories', `${report.pathConflict}.`],
     used !== false && [
       'bad',
       'nearly full',

@@ -1,10 +1,11 @@
 /**
- * The option `autoRestore`: fills the empty directory of one machine from its archive, before a
- * replica starts there.
+ * Consults the archive before a replica starts in an empty directory. One machine restores the
+ * newest backup. A listed member only learns whether the archive has data.
  */
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { throwIfAborted } from '../api/abort.js'
+import { reasonOf } from '../../core/base/kind.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { RESCUED_BACKUP } from '../../core/replica/start-rule.js'
 import { incompleteIn } from '../../shell/directory/ensemble-file.js'
@@ -14,7 +15,9 @@ import { performance, setTimeout } from '../../shell/time/real-time.js'
 import { warn } from '../api/warning.js'
 import { restoreAs } from '../tools/restore.js'
 import { toZooKeeperError } from '../tools/write-backup.js'
+import { UNREACHABLE_MS_MAX } from './founder.js'
 import type { Founder } from './founder.js'
+import { Listing } from './listing.js'
 import { exists } from '../../shell/platform/presence.js'
 
 const POLL_MS = 500
@@ -55,7 +58,7 @@ export async function restoreIfEmpty(
           `the replica in ${dir} waits for ${answer?.waitingFor ?? 'another process to restore'}`,
         )
       }
-      await new Promise((resolve) => void setTimeout(resolve, POLL_MS))
+      await pause()
     }
   } catch (error) {
     throw toZooKeeperError(error)
@@ -65,11 +68,39 @@ export async function restoreIfEmpty(
 }
 
 /**
+ * Returns the name of a file which shows that the service has had data; `undefined` if the archive
+ * has none.
+ *
+ * @throws ZooKeeperError STORAGE if the archive stays unreachable.
+ */
+export async function traceIn(
+  archive: { list(): Promise<readonly string[]> },
+  signal: AbortSignal | undefined,
+): Promise<string | undefined> {
+  const endAt = performance.now() + UNREACHABLE_MS_MAX
+  for (;;) {
+    throwIfAborted(signal)
+    try {
+      const { names, files, newestBackup } = new Listing(await archive.list())
+      return newestBackup?.name ?? names.find((name) => /\.backup$/i.test(name)) ?? files[0]?.name
+    } catch (error) {
+      const reason = `this member does not start empty, because it cannot use its archive: ${reasonOf(error)}`
+      if (performance.now() >= endAt) throw new ZooKeeperError('STORAGE', reason)
+    }
+    await pause()
+  }
+}
+
+function pause(): Promise<void> {
+  return new Promise((resolve) => void setTimeout(resolve, POLL_MS))
+}
+
+/**
  * True if the directory has neither a database nor a rescued backup, or has an interrupted
  * automatic restore, which is recognized by its downloaded file. An operator's interrupted restore
  * must be repeated by hand.
  */
-function needsData(dir: string, download: string): boolean {
+export function needsData(dir: string, download: string): boolean {
   const hasData = readdirSync(dir).some(
     (name) => /^\d+\.db/.test(name) || RESCUED_BACKUP.test(name),
   )

@@ -31,15 +31,9 @@ import type { ArchiveEnv } from './archive-env.js'
 const log = new Log('archive')
 
 /** A start fails when the archive has been unreachable for this long. */
-const UNREACHABLE_MS_MAX = 10_000
-/**
- * The retry delay for an instance with `founders: 0`, which may wait for long, when it cannot
- * restore from the archive.
- */
-const RETRY_DELAY_MS = 10_000
+export const UNREACHABLE_MS_MAX = 10_000
 /** A warning names at most this many kept backups (permanent copies). */
 const NAMES_MAX = 3
-const ONLY_JOINING = 'an ensemble to join: it has found none, and `founders` is 0'
 const RESTORING = { kind: 'wait', waitingFor: 'the restore from its archive' } as const
 const PERMANENT_ERRORS = ['DAMAGED', 'NEWER_FORMAT', 'OLDER_FORMAT', 'FOREIGN_CLUSTER'] as const
 
@@ -54,13 +48,6 @@ export interface Downloaded {
    * none.
    */
   readonly earlierEpoch: Epoch
-}
-
-export interface Rights {
-  /** False with `founders: 0`. The answer is then never `empty` or `fail`. */
-  readonly mayFound: boolean
-  /** False with `founders: 0`, unless `autoRestore` is set. */
-  readonly mayRestore: boolean
 }
 
 interface Prepared extends Downloaded {
@@ -86,11 +73,8 @@ export class Founder {
   #isRestoring = false
   #hasWarned = false
   #loggedDecision = ''
-  readonly #rights: Rights
-  #paused: { readonly answer: ArchiveAnswer; readonly until: number } | undefined
 
-  constructor(env: ArchiveEnv, download: Download, rights: Rights) {
-    this.#rights = rights
+  constructor(env: ArchiveEnv, download: Download) {
     this.#env = env
     this.#download = download
   }
@@ -103,7 +87,6 @@ export class Founder {
   async answer(isFirst: boolean): Promise<ArchiveAnswer> {
     const { clock } = this.#env
     const begunAt = clock.mono()
-    if (this.#paused !== undefined && begunAt < this.#paused.until) return this.#paused.answer
     try {
       const answer = await this.#decide(isFirst)
       if (answer.kind === 'wait') this.#logDecision(`waits for ${answer.waitingFor}`)
@@ -115,8 +98,6 @@ export class Founder {
       // While the archive fails, a running ensemble cannot write heartbeats either. So the wait for
       // silence must start again.
       this.#lastListing = undefined
-      if (!this.#rights.mayFound)
-        return this.#pause(`It cannot use its archive: ${reasonOf(error)}`)
       this.#failingSince ??= begunAt
       const code = PERMANENT_ERRORS.find((each) => each === codeOf(error))
       if (code === undefined && clock.mono() - this.#failingSince < UNREACHABLE_MS_MAX)
@@ -138,12 +119,6 @@ export class Founder {
     const objection = objectionToStart(evidence)
     if (objection?.code !== undefined) throw new ZooKeeperError(objection.code, objection.message)
     const name = evidence.backup
-    if (!this.#rights.mayFound && name === undefined)
-      return this.#pause('Its archive has no backup')
-    if (!this.#rights.mayRestore)
-      return this.#pause(
-        'Its archive has a backup. If no instance has a disk with newer data, set `autoRestore` (VIVARIUM_AUTO_RESTORE) to restore it',
-      )
     if (mayRun) {
       const waitingFor = `its archive to stay unchanged for ${SILENCE_MS / 1000} s, because the ensemble that saves there may still run`
       return { kind: 'wait', waitingFor }
@@ -235,12 +210,6 @@ export class Founder {
   #logDecision(decision: string): void {
     if (decision !== this.#loggedDecision) log.debug('this empty member %s', decision)
     this.#loggedDecision = decision
-  }
-
-  #pause(reason: string): ArchiveAnswer {
-    const answer = { kind: 'wait', waitingFor: `${ONLY_JOINING}. ${reason}` } as const
-    this.#paused = { answer, until: this.#env.clock.mono() + RETRY_DELAY_MS }
-    return answer
   }
 
   #isSilent({ files }: Listing): boolean {

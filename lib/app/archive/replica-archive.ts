@@ -31,6 +31,7 @@ import { backupDirectory, originOf } from '../tools/write-backup.js'
 import { retryWhileBusyAsync } from '../../shell/platform/files.js'
 import type { Archive } from './archive.js'
 import type { ArchiveReport } from './archive-report.js'
+import { needsData, restoreIfEmpty, traceIn } from './auto-restore.js'
 import { DirectoryArchive } from './directory-archive.js'
 import { fingerprintsOf } from './fingerprint.js'
 import { inWorkFolder } from './work-folder.js'
@@ -55,10 +56,7 @@ const TICK_MS = 1000
  * periods.
  */
 const LAST_SAVE_MS = 120_000
-/**
- * An instance retries a failed last save for this long. Other members keep their disks, and try
- * only once.
- */
+/** A failed last save is retried for this long. */
 const RETRIES_MS = 20_000
 const RETRY_MS = 500
 /**
@@ -69,9 +67,7 @@ const RECORD_MS_MAX = 1000
 const DOWNLOAD = 'archiving-restore'
 const WILL_SAVE = /^archiving-\d+\.lock$/
 
-type Member = Pick<ThreadOptions, 'dir' | 'ensemble' | 'secret' | 'otherSecrets'> & {
-  readonly autoRestore: boolean
-}
+type Member = Pick<ThreadOptions, 'dir' | 'ensemble' | 'secret' | 'otherSecrets'>
 type TransferEnv = ArchiveEnv & { readonly files: Transfers }
 
 export class ReplicaArchive {
@@ -104,10 +100,7 @@ export class ReplicaArchive {
   /** Resolves when the folder for local backups is free. */
   #folderFree: Promise<unknown> = Promise.resolve()
 
-  constructor(
-    given: string | Archive,
-    { dir, ensemble, secret, otherSecrets, autoRestore }: Member,
-  ) {
+  constructor(given: string | Archive, { dir, ensemble, secret, otherSecrets }: Member) {
     const instance = ensemble.kind === 'instance' ? ensemble : undefined
     this.#archive =
       typeof given === 'string'
@@ -123,8 +116,7 @@ export class ReplicaArchive {
     const env = this.#envUntil(signal)
     this.#publication = new ReportPublication(this.#dir, env)
     const download: Download = (name) => this.#download(env, name)
-    const mayFound = instance?.founders !== 0
-    this.#founder = new Founder(env, download, { mayFound, mayRestore: mayFound || autoRestore })
+    this.#founder = new Founder(env, download)
     this.#saver = new Saver(env, this.#ownership, (use) =>
       this.#inFolder(async (file) => {
         const { clusterId, leader: id } = this.#served!
@@ -146,11 +138,30 @@ export class ReplicaArchive {
     return answer
   }
 
-  /** For the option `autoRestore`. Call it before the replica starts. */
+  /** For one machine. Call it before the replica starts. */
   async restoreIfEmpty(size: number, signal: AbortSignal | undefined): Promise<void> {
-    const { restoreIfEmpty } = await import('./auto-restore.js')
     const target = { dir: this.#dir.path, download: join(this.#dir.path, DOWNLOAD), size }
     await restoreIfEmpty(this.#founder, target, signal).finally(() => this.#closeArchive())
+  }
+
+  /**
+   * For a listed voter, which never restores. Call it before the replica starts.
+   *
+   * @returns `ThreadOptions.loss`, if the directory is empty and the archive is not.
+   * @throws ZooKeeperError DAMAGED in that case, if no other voter can have the data.
+   */
+  async findLoss(isAlone: boolean, signal: AbortSignal | undefined): Promise<string | undefined> {
+    const dir = this.#dir.path
+    if (!needsData(dir, join(dir, DOWNLOAD))) return undefined
+    const { files } = this.#envUntil(this.#running.signal)
+    const trace = await traceIn(files, signal).finally(() => this.#closeArchive())
+    if (trace === undefined) return undefined
+    const loss = `${dir} has no data, but its archive has ${trace}`
+    if (!isAlone) return loss
+    throw new ZooKeeperError(
+      'DAMAGED',
+      `${loss}. A member with the option \`peers\` does not restore by itself: pass the newest backup to \`vivarium restore\`. To start without data, give the service an empty archive`,
+    )
   }
 
   ownReport(): ArchiveReport | undefined {
@@ -253,7 +264,10 @@ export class ReplicaArchive {
 
   /**
    * Makes the last save from the stopped replica's files, if the directory still has a vote and
-   * this was its last process. Never rejects.
+   * this was its last process.
+   *
+   * @throws ZooKeeperError FOREIGN_CLUSTER if another ensemble owns the archive, and STORAGE if the
+   *   save fails for another reason.
    */
   async saveLast(): Promise<void> {
     const controller = new AbortController()
@@ -277,8 +291,11 @@ export class ReplicaArchive {
       log.debug('no last save: %s', errorName(error))
       // `SLOT_TAKEN` means that another process still runs or has started meanwhile. That process
       // will save later.
-      if (codeOf(error) !== 'SLOT_TAKEN')
-        warn(`this voter ends without a last save to its archive: ${reasonOf(error)}`)
+      if (codeOf(error) === 'SLOT_TAKEN') return
+      throw new ZooKeeperError(
+        codeOf(error) === 'FOREIGN_CLUSTER' ? 'FOREIGN_CLUSTER' : 'STORAGE',
+        `this voter ends without a last save to its archive, so keep ${this.#dir.path}: ${reasonOf(error)}`,
+      )
     } finally {
       systemClock.clearTimer(timer)
       this.#closeArchive()
@@ -302,7 +319,7 @@ export class ReplicaArchive {
       upload: (name) => env.files.upload(name, file),
     }
     const saver = new Saver(env, this.#ownership, (use) => use(backup))
-    const endAt = systemClock.mono() + (this.#service === undefined ? 0 : RETRIES_MS)
+    const endAt = systemClock.mono() + RETRIES_MS
     // A heartbeat must name a committed txn, but the log may end with uncommitted ones.
     const committed = { clusterId, zxid: Math.min(zxid, this.#served?.lastZxid ?? 0) }
     const shared = Math.max(decided, committed.zxid)

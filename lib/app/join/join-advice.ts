@@ -5,6 +5,7 @@
 import { readdirSync } from 'node:fs'
 import type { GivenEnsemble } from './join-options.js'
 import type { ReplicaStatus } from '../../core/replica/view-message.js'
+import { namesLostData } from '../../core/protocol/lost-quorum.js'
 import { shellQuote } from '../../core/base/shell-quote.js'
 import { ignore } from '../api/ignored-errors.js'
 
@@ -23,13 +24,22 @@ const SILENT = 'an answer from'
 const FIRST_ROLLOUT =
   '. A first start needs every listed address, so a rollout that adds Vivarium cannot end. Only if no instance of this service has ever had Vivarium running, ' +
   'end the old ones first: scale to 0, or deploy once with the strategy Recreate. Otherwise keep them, because they may have the data'
+const FROM_ARCHIVE =
+  '. Members with the option `peers` neither start empty beside the data of their archive, nor restore it by themselves. ' +
+  'Only if no member has data, end all, move their directories aside, and pass the newest backup to `vivarium restore`, or give them an empty archive'
 
 /** Returns sentences that continue the warning; '' if there is no advice. */
-export function adviceFor(reported: ReplicaStatus, ensemble: GivenEnsemble, dir: string): string {
+export function adviceFor(
+  reported: ReplicaStatus,
+  ensemble: GivenEnsemble,
+  dir: string,
+  hasArchive: boolean,
+): string {
   const { id, connected, voters, established, waitingFor = '' } = reported
   if (ensemble.kind === 'discover') return waitingFor.startsWith(SILENT) ? FIRST_ROLLOUT : ''
   if (ensemble.kind === 'listed') {
-    if (id === ensemble.id) return ''
+    const lacksData = reported.clusterId === '' && namesLostData(waitingFor)
+    if (id === ensemble.id) return hasArchive && lacksData ? FROM_ARCHIVE : ''
     return (
       `. Another process of this directory is replica ${ensemble.id}. This process joins when the other process ends, or earlier as an observer: ` +
       'over TCP this needs ports from 49152 on that the other members can reach'
@@ -47,6 +57,9 @@ export function adviceFor(reported: ReplicaStatus, ensemble: GivenEnsemble, dir:
       'end them all and join another directory with `size: 1`, which needs only one process'
     )
   }
+  // With all databases in place, the start is only slow.
+  const isComplete = voters.every((voter) => names.includes(`${voter}.db`))
+  if (reported.role !== 'looking' || (isComplete && !namesLostData(waitingFor))) return ''
   return `. The directory contains ${names.join(', ')}. Keep all its files: \`vivarium inspect --dir ${shellQuote(dir)}\` shows which of them have data`
 }
 

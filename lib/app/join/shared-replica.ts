@@ -12,7 +12,7 @@ import { claimDirectory } from '../../shell/directory/claim.js'
 import { PROTOCOL_VERSION } from '../../core/protocol/member.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { Deferred } from '../api/deferred.js'
-import { ignore } from '../api/ignored-errors.js'
+import { handledElsewhere, ignore } from '../api/ignored-errors.js'
 import type { OpenReplica } from './replica-handle.js'
 import type { Session } from '../session/session.js'
 
@@ -117,7 +117,8 @@ export class SharedReplica {
     const replica = this.#replica
     if (replica?.isEnding === true) {
       // If only the View has failed, the replica's thread does not end by itself.
-      void replica.close()
+      // The `close` of the last share gets the same error.
+      void replica.close().catch(handledElsewhere)
       return undefined
     }
     const isEnding = replica === undefined ? this.#signal?.aborted === true : this.#staying === 0

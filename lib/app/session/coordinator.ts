@@ -236,8 +236,9 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
    * its sessions.
    *
    * Waits for the ensemble for at most `timeout` (2,000 ms by default). Writes that are still
-   * undecided then reject with `OUTCOME_UNKNOWN`. `close` itself rejects only for invalid options.
-   * Every call returns the same promise.
+   * undecided then reject with `OUTCOME_UNKNOWN`. `close` itself rejects only for invalid options,
+   * and if the last backup to an `archive` fails (`STORAGE` or `FOREIGN_CLUSTER`). Every call
+   * returns the same promise.
    *
    * Writes of recipes that were called before are finished first, but running jobs are not awaited.
    * For a graceful shutdown, use {@link Coordinator.drain}.
@@ -262,6 +263,7 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
    *
    * @returns `true` if all jobs have finished; otherwise `false`, after a warning that names the
    *   remaining jobs.
+   * @throws ZooKeeperError `STORAGE` or `FOREIGN_CLUSTER` if the last backup to an `archive` fails.
    */
   drain(options?: DrainOptions): Promise<boolean> {
     const { chain } = this.#target

@@ -70,8 +70,6 @@ async function directoryStatus(dir: string, flags: Flags, output: Output): Promi
     const statuses = await live.statuses()
     const silent = live.silent()
     for (const { reason } of silent) output.note(reason)
-    for (const { id, pathConflict } of statuses)
-      if (pathConflict !== undefined) output.note(`member ${id}: ${pathConflict}`)
     const served = statuses.find(({ established }) => established)
     const archive = served && (await readArchiveReport(dir, served))
     if (output.isJson)

@@ -12,9 +12,9 @@ import type { TlsFlags } from './tls-flags.js'
 
 type Values = Readonly<Record<string, string | undefined>>
 
-export function archiveOptionsIn(values: Values): Pick<JoinOptions, 'archive' | 'autoRestore'> {
+export function archiveOptionsIn(values: Values): Pick<JoinOptions, 'archive'> {
   const variables = new Variables(values)
-  return { archive: variables.archive(), autoRestore: variables.autoRestore() }
+  return { archive: variables.archive() }
 }
 
 /** @throws TypeError (`BAD_ARGUMENTS`) if a variable is invalid, or contradicts another setting. */

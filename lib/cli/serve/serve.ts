@@ -14,7 +14,7 @@ import { codeOf } from '../../core/base/kind.js'
 import { joinWith } from '../../app/join/join.js'
 import type { OpenReplica } from '../../app/join/replica-handle.js'
 import type { Session } from '../../app/session/session.js'
-import { warnOfUnknownVariables } from '../../open/unknown-variables.js'
+import { checkVariableNames } from '../../open/unknown-variables.js'
 import { Variables } from '../../open/variables.js'
 import type { AdminServer } from './admin-server.js'
 import { flagValue } from '../command.js'
@@ -43,7 +43,7 @@ export async function serve(
   output: Output,
 ): Promise<ExitCode> {
   const flags = parsedFlags as ServeFlags
-  warnOfUnknownVariables(process.env)
+  checkVariableNames(process.env)
   const variables = new Variables(process.env)
   const dir = flags.dir ?? variables.dir()
   if ((file ?? dir) === undefined)

@@ -4,6 +4,7 @@
  */
 
 const VERDICT = 'No leader can be elected'
+const LOST = 'its data is lost'
 
 /**
  * The member with the newest log has the newest list of voters too. `recover` refuses if a majority
@@ -37,5 +38,10 @@ export function isQuorumLost(waitingFor: string): boolean {
 
 /** Names a voter whose database has no vote. */
 export function votelessText(id: number, canBeRefilled: boolean): string {
-  return `replica ${id} (its data is lost${canBeRefilled ? ': it has no vote until a leader refills it' : ''})`
+  return `replica ${id} (${LOST}${canBeRefilled ? ': it has no vote until a leader refills it' : ''})`
+}
+
+/** True if the text names a voter whose database has no vote. */
+export function namesLostData(waitingFor: string): boolean {
+  return waitingFor.includes(LOST)
 }

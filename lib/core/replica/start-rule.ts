@@ -184,9 +184,10 @@ function lostData(found: DirectoryEvidence): Objection | undefined {
 
   // The slot with the lowest id is the one that may vote.
   const [main] = slots
-  if (asked.kind === 'shared' || main === undefined || main.isHeld || hasDatabase(main))
-    return undefined
-  const message = `${dir} has ${main.files.join(', ')}, but its database ${main.id}.db is missing. This member starts empty, and only other members or an archive can bring the data back`
+  const isThere = main !== undefined && (main.isHeld || hasDatabase(main))
+  const remains = [...(main?.files ?? []), ...rescued]
+  if (asked.kind === 'shared' || isThere || remains.length === 0) return undefined
+  const message = `${dir} has ${remains.join(', ')}, but this member's database is missing`
   return { situation: 'lost member', code: undefined, message }
 }
 

@@ -77,7 +77,7 @@ export interface Opened {
  */
 export function openIncarnation(options: OpeningOptions): Opened {
   const { path } = options
-  if (!isThere(path)) create(options, '', undefined)
+  if (!isThere(path)) create(options, '', options.identity.loss)
   putKeptWalBack(path)
   // Look for the WAL before the first attempt to open, because a failed attempt may move the WAL
   // into the database and delete it.

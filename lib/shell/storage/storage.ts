@@ -28,6 +28,8 @@ export interface StorageIdentity {
   readonly isListed?: boolean | undefined
   /** True if a shared directory had recorded `voterIds` before this start. */
   readonly isRecorded?: boolean | undefined
+  /** Recorded as damage if the database is missing and must be created. */
+  readonly loss?: string | undefined
 }
 
 export interface Storage {

@@ -18,7 +18,7 @@ type Start = Pick<ThreadOptions, 'dir' | 'ensemble' | 'isVisitor'>
 /**
  * Call it before the process takes a slot, because nobody can read the database of a held slot.
  *
- * @returns A warning, if the start needs one.
+ * @returns `ThreadOptions.loss`, if the member may only join.
  * @throws ZooKeeperError FOREIGN_REPLICA or DAMAGED if the rule refuses the start.
  */
 export function checkStart(start: Start): string | undefined {

@@ -38,6 +38,8 @@ import { checkStart } from './check-start.js'
  */
 const LEAVING_MS = 2000
 const PAUSE_MS = 20
+const ONLY_JOINS =
+  'This member waits for the data of the others, and founds no ensemble. Only if no member has data, end all, move their directories aside, and restore a backup or start empty'
 
 export interface OpenedReplica extends OpenedSlot {
   /** The caller must close `slots` after closing `host`. */
@@ -64,8 +66,9 @@ export async function openReplica(
   const wasShared = isShared(dir)
   // Writes wait for a handover, and the adopter has been checked at its own start.
   const isHandover = hosted !== undefined && isThere(databasePathOf(dir, hosted.id))
-  const warning = isHandover ? undefined : checkStart(options)
-  if (warning !== undefined) given.warn?.(warning)
+  const loss = isHandover ? undefined : checkStart(options)
+  if (loss !== undefined) given.warn?.(`${loss}. ${ONLY_JOINS}`)
+  const opening = { ...options, loss: loss ?? options.loss }
   if (ensemble.kind === 'shared' && !wasShared) {
     // A process with another size may create the file first.
     ensureEnsembleFile(dir, ensemble.size)
@@ -82,8 +85,8 @@ export async function openReplica(
   try {
     opened =
       hosted === undefined
-        ? await openAnySlot(options, slots, events)
-        : await openSlot(options, slots, slots.slot(hosted.id), events)
+        ? await openAnySlot(opening, slots, events)
+        : await openSlot(opening, slots, slots.slot(hosted.id), events)
     if (wasShared && ensemble.kind === 'instance') unshare(dir)
     return { ...opened, slots }
   } catch (error) {

@@ -28,6 +28,11 @@ export interface ThreadOptions {
    * kill it at any time.
    */
   readonly isVisitor?: boolean | undefined
+  /**
+   * What shows that this member has had data. If its database is missing, the new one counts as
+   * damaged: it can be refilled by a leader, but takes no part in founding an ensemble.
+   */
+  readonly loss?: string | undefined
   /** True for a CLI command that joins a running service. It does not lower the state's limit. */
   readonly isCommand?: boolean | undefined
   /** The servers of a configuration file, with their ports for clients. */

@@ -64,10 +64,7 @@ test('founders skip few epochs only soon after the restore of their predecessors
     now += lifeMs
     for (const ending of ['backup', 'ended-1-of-1'] as const)
       stored.set(nameOf(generation, makeZxid(epoch, 1), now, ending), '')
-    const founder = new Founder(around, async () => downloaded, {
-      mayFound: true,
-      mayRestore: true,
-    })
+    const founder = new Founder(around, async () => downloaded)
     await founder.answer(true)
     await founder.answer(true)
     const claim = await readClaim(files, (generation += 1))

@@ -17,15 +17,12 @@ const ENDED = [file(1, 5), file(1, 5, 'ended-1-of-1')]
 const ended = (claim = {}) => new MemoryArchive().claim(1, claim).add(...ENDED)
 
 /** Returns a function that lets time pass, and gives the founder's answer as text. */
-function founderOf(
-  archive: MemoryArchive,
-  { mayFound = true, mayRestore = true, earlierEpoch = 0, code = '' } = {},
-) {
+function founderOf(archive: MemoryArchive, { earlierEpoch = 0, code = '' } = {}) {
   const download = async (name: string) => {
     if (code !== '') throw Object.assign(new Error('bad'), { code })
     return { file: name, clusterId: 'new', manualEpoch: () => 5000, earlierEpoch }
   }
-  const founder = new Founder(archive, download, { mayFound, mayRestore })
+  const founder = new Founder(archive, download)
   return async (afterMs = 0, isFirst = true): Promise<string> => {
     archive.now += afterMs
     return Object.values(await founder.answer(isFirst))
@@ -300,17 +297,6 @@ test('a start fails after ten seconds of errors, or at once at a permanent one',
   await failing()
   await failing(0, false)
   t.regex(await failing(10_000), /^fail STORAGE/)
-})
-
-test('with `founders: 0`, an instance looks every ten seconds, and never fails', async (t) => {
-  const archive = new MemoryArchive()
-  const ask = founderOf(archive, { mayFound: false, mayRestore: false })
-  t.regex(await ask(), /^wait an ensemble to join.* has no backup$/)
-  archive.add('first.backup')
-  t.regex(await ask(9999), /has no backup$/)
-  t.regex(await ask(1), /set `autoRestore`/)
-  archive.isDown = true
-  t.regex(await ask(10_000), /^wait .* It cannot use its archive: down$/)
 })
 
 test('a report from a listing lasts ten seconds, and notices a silent or foreign owner', async (t) => {

@@ -138,10 +138,10 @@ test.serial('a last save is left to a process that has announced it, or runs', a
 })
 
 test.serial(
-  'an instance retries its last save for 20 s, and no save exceeds two minutes',
+  'a last save is retried for 20 s, takes at most two minutes, and then rejects',
   async (t) => {
     for (const [options, fault, ms, reason] of [
-      [{}, 'down', 0, 'list: EIO'],
+      [{}, 'down', 20_000, 'list: EIO'],
       [INSTANCE, 'down', 20_000, 'list: EIO'],
       [INSTANCE, 'foreign', 0, 'it has the data'],
       [{}, 'slow', 110_000, 'it took more than 120 s'],
@@ -161,7 +161,10 @@ test.serial(
         isUploading ||= name.endsWith('.backup')
         return name.endsWith('.backup') ? NEVER : get(name, signal)
       }
-      const ended = end()
+      const ended = t.throwsAsync(end(), {
+        code: fault === 'foreign' ? 'FOREIGN_CLUSTER' : 'STORAGE',
+        message: new RegExp(`^this voter ends without a last save .*${reason}`),
+      })
       await eventually('the save is under way', () =>
         fault === 'slow' ? isUploading : times.length > 0,
       )
@@ -172,7 +175,6 @@ test.serial(
       await fake.advance(ms)
       await ended
       if (fault !== 'slow') t.is(times.at(-1)! - times[0]!, ms)
-      t.regex(fake.warnings.join(), new RegExp(`^this voter ends without a last save .*${reason}`))
     }
   },
 )
@@ -289,20 +291,22 @@ test.serial('a restore checks its download, and leaves a record but no download'
     ['1.db', '2.db'],
   )
   t.regex(fake.warnings.join(), /^this ensemble begins with the data of first.backup/)
-  for (const autoRestore of [false, true]) {
-    const member = memberWith(t, [], {
-      ensemble: { ...INSTANCE.ensemble, founders: 0 },
-      autoRestore,
-    })
-    member.stored.set('first.backup', backup)
-    await member.archive.ask(true)
-    t.is((await member.archive.ask(true)).kind, autoRestore ? 'restore' : 'wait')
-    t.is(existsSync(join(member.dir, 'restored.json')), autoRestore)
-  }
+  const member = memberWith(t, [], INSTANCE)
+  member.stored.set('first.backup', backup)
+  await member.archive.ask(true)
+  t.is((await member.archive.ask(true)).kind, 'restore')
+  t.true(existsSync(join(member.dir, 'restored.json')))
+})
+
+test.serial('an empty listed member does not start while its archive is down', async (t) => {
+  const { fake, bucket, archive } = memberWith(t, [])
+  bucket.list = () => Promise.reject(errorWith('EIO'))
+  const refused = t.throwsAsync(archive.findLoss(false, undefined), { code: 'STORAGE' })
+  t.is(await fake.msOf(refused), 10_000)
 })
 
 test.serial(
-  'autoRestore waits with one warning, until the directory has data or it is aborted',
+  'a restore waits with one warning, until the directory has data or it is aborted',
   async (t) => {
     for (const name of ['12.db-wal', 'rescued-1.backup', 'abort']) {
       const { dir, fake } = memberWith(t, [])

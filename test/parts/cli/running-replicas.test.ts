@@ -49,7 +49,7 @@ function directory(t: ExecutionContext) {
   return { stage: new Stage(t), dir, replicas, connections }
 }
 
-test('`status --dir` notes conflicts, silence and a leader elsewhere, and fails unless all serve', async (t) => {
+test('`status --dir` notes silence and a leader elsewhere, and fails unless all serve', async (t) => {
   const { stage, dir, replicas } = directory(t)
   const run = async (flags: Flags = {}, isJson = false): Promise<string[]> =>
     squeezed(await stage.run((output) => status({ dir, ...flags }, output), isJson))
@@ -57,12 +57,11 @@ test('`status --dir` notes conflicts, silence and a leader elsewhere, and fails 
     t.deepEqual(await run({ dir: each }), [
       `3 CONNECTION_LOSS: no replica runs in ${each} (vivarium inspect reads the files of stopped ones)`,
     ])
-  replicas[2] = { role: 'looking', established: false, leader: undefined, pathConflict: 'why' }
-  const [conflict, looking] = ['vivarium: member 2: why\n', '2 looking - - - - 20\n']
-  t.deepEqual(await run(), [conflict, TITLES + looking, '1'])
+  replicas[2] = { role: 'looking', established: false, leader: undefined }
+  const looking = '2 looking - - - - 20\n'
+  t.deepEqual(await run(), [TITLES + looking, '1'])
   replicas[3] = { peers: [{ id: 1, connected: true }] }
   t.deepEqual(await run(), [
-    conflict,
     `${TITLES}1 elsewhere - - - - -\n${looking}3 follower - - - - 30\n`,
     'vivarium: member 1 leads. vivarium member list has its address\n',
     '1',

@@ -158,11 +158,11 @@ test('the status of a waiting replica names the likeliest cause first', async (t
   )
   transport.events!.refused('ID_IN_USE', 'id 1 is in use')
   const stalled = [2, 3].map((id) => ({ id, reason: `${id} is stopped` }))
-  Object.assign(host, { stalled, pathConflict: 'moved' })
+  Object.assign(host, { stalled })
   t.like(await shown(), {
     waitingFor: 'a leader; id 1 is in use; refused: a wrong secret; 2 is stopped; 3 is stopped',
     stalled,
   })
-  const serving = { waitingFor: undefined, stalled: undefined, pathConflict: 'moved' }
+  const serving = { waitingFor: undefined, stalled: undefined }
   t.like(await shown({ waitingFor: undefined }), serving)
 })

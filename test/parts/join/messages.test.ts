@@ -30,9 +30,10 @@ test('each wrong option of join has a message that names it and what is expected
     [{ dir: '' }, `option 'dir' must be a path, not ""`],
     [{ dir: '\0' }, `option 'dir' must be a path, not "\\u0000"`],
     [{ dir: 1 }, "option 'dir' must be a path, not 1"],
-    ...['insecure', 'observer', 'autoRestore', 'resume', 'readWithoutLeader'].map(
-      (name): [object, string] => [{ [name]: 1 }, `option '${name}' must be a boolean, not 1`],
-    ),
+    ...['insecure', 'observer', 'resume', 'readWithoutLeader'].map((name): [object, string] => [
+      { [name]: 1 },
+      `option '${name}' must be a boolean, not 1`,
+    ]),
     ...['advertise', 'name', 'zone', 'founders'].map((name): [object, string] => [
       { [name]: 1 },
       `option '${name}' is for instances, and needs 'discover'`,
@@ -70,11 +71,6 @@ test('each wrong option of join has a message that names it and what is expected
       "option 'acceptSecret' is a second secret, but option 'secret' is missing",
     ],
     [{ secret: 'the secret of the test', acceptSecret: ' \n' }, "option 'acceptSecret' is empty"],
-    [{ autoRestore: true }, "option 'autoRestore' needs option 'archive'"],
-    [
-      { ...LISTED, autoRestore: true, archive: 'a' },
-      "option 'autoRestore' does not go with 'peers': listed members are restored with `vivarium restore`",
-    ],
     [
       { ...LISTED, size: 1 },
       "option 'size' is for a shared directory; with 'peers', the number of peers is the size",
@@ -140,7 +136,6 @@ test('a flag of join is on only if it is true, and the session timeout follows t
       resume: is,
       readOnly: is,
       insecure: is,
-      autoRestore: is,
     })
     const { readOnly, ...given } = flags(value)
     const checked = checkJoinOptions({
@@ -238,11 +233,14 @@ test('a waiting join advises more processes only if no other database is in the 
         voters: [1, 2, 3],
         connected: [],
         established: false,
+        role: 'looking',
+        clusterId: '',
         waitingFor: 'all, if the ensemble is new',
         ...status,
       } as never,
       ensemble as never,
       dir,
+      true,
     )
   const keep = (names: string): string =>
     `. The directory contains ${names}. Keep all its files: \`vivarium inspect --dir ${shellQuote(dir)}\` shows which of them have data`
@@ -258,7 +256,15 @@ test('a waiting join advises more processes only if no other database is in the 
   )
   writeFileSync(join(dir, '2.db'), '')
   t.deepEqual([advice({}), advice({ connected: [2] })], [keep('1.db, 2.db'), start(1)])
+  const [slow, lost] = ['replica 2 (no link)', 'replica 2 (its data is lost)']
+  t.is(advice({ role: 'following', waitingFor: 'replica 2, the elected leader' }), '')
+  writeFileSync(join(dir, '3.db'), '')
+  t.deepEqual(
+    [advice({ waitingFor: slow }), advice({ waitingFor: lost })],
+    ['', keep('1.db, 2.db, 3.db')],
+  )
   t.is(advice({}, { kind: 'listed', id: 1 }), '')
+  t.regex(advice({ waitingFor: lost }, { kind: 'listed', id: 1 }), /archive.*vivarium restore/)
   t.is(
     advice({}, { kind: 'listed', id: 2 }),
     '. Another process of this directory is replica 2. This process joins when the other process ends, or earlier as an observer: ' +

@@ -3,10 +3,9 @@ import test from 'ava'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { checkOpenOptions, deploymentOf } from '../../../lib/open/open-options.js'
-import { warnOfUnknownVariables } from '../../../lib/open/unknown-variables.js'
+import { checkVariableNames } from '../../../lib/open/unknown-variables.js'
 import { Variables } from '../../../lib/open/variables.js'
 import { temporaryDirectory } from '../../support.js'
-import { warningsOf } from '../recipes/fake-session.js'
 
 type Values = Record<string, string>
 
@@ -42,8 +41,6 @@ test('each variable gives its option, unless the program has set that', (t) => {
   ]
   for (const name of ['listen', 'advertise', 'name', 'zone'])
     rows.push([{ [name.toUpperCase()]: 'a' }, name, 'a', 'b', instance])
-  for (const [at, AUTO_RESTORE] of ['true', 'TRUE', 'false', 'False'].entries())
-    rows.push([{ AUTO_RESTORE }, 'autoRestore', at < 2, at >= 2])
   for (const [values, option, value, given, others] of rows) {
     t.like(deployment(values, others), { options: { [option]: value } })
     t.like(deployment(values, { ...others, [option]: given }), { options: { [option]: given } })
@@ -100,8 +97,6 @@ test('a near miss or a contradiction is refused with the name of its source', (t
   ]
   for (const SIZE of ['0', '+1', '1.0', '1000000000'])
     rows.push([{ SIZE }, {}, /expected a whole number from 1 on, not "/])
-  for (const AUTO_RESTORE of ['1', 'yes'])
-    rows.push([{ AUTO_RESTORE }, {}, /expected true or false, not "/])
   for (const PEERS of ['{}', `["${first}"]`, `{"1":"${first}","2":2}`])
     rows.push([{ PEERS }, {}, /expected JSON such as \{"1":"tcp:/])
   const names = ['dir', 'discover', 'size', 'id', 'listen', 'peers']
@@ -138,42 +133,35 @@ test('an error of join names the variables behind its options, also in its stack
     t.is(variables.explain(reason), reason)
 })
 
-test('a client warns of each option and variable for backups', (t) => {
-  const warned = (values: Values, options: object): unknown[] =>
-    warningsOf(() => deployment({ CONNECT: 'a', ...values }, options)).map(
-      (text) => text.split(' has no effect in a client: ')[0],
-    )
-  t.deepEqual(warned({ ARCHIVE: '/a' }, { autoRestore: true }), [
-    "option 'autoRestore'",
-    'VIVARIUM_ARCHIVE',
-  ])
-  t.deepEqual(warned({ AUTO_RESTORE: 'true' }, { archive: '/a' }), [
-    "option 'archive'",
-    'VIVARIUM_AUTO_RESTORE',
-  ])
+test('a client refuses an archive, unless that belongs to a replica of the same process', (t) => {
+  for (const [values, options, message] of [
+    [{ CONNECT: 'a', ARCHIVE: '/a' }, {}, /^VIVARIUM_ARCHIVE has no effect in a client/],
+    [{ ARCHIVE: '/a' }, { connect: 'a' }, /^VIVARIUM_ARCHIVE has no effect in a client/],
+    [{ CONNECT: 'a' }, { archive: '/a' }, /^option 'archive' has no effect in a client/],
+  ] as const)
+    t.throws(() => deployment(values, options), { code, message })
+  t.like(deployment({ DIR: '/d', ARCHIVE: '/a' }, { connect: 'a' }), { kind: 'client' })
 })
 
-test('the warning of an unknown variable says what is wrong with its name', (t) => {
-  const rows: [name: string, value: string | undefined, RegExp][] = [
+test('the refusal of an unknown variable says what is wrong with its name', (t) => {
+  const rows: [name: string, value: string, RegExp][] = [
     ['\ufeffVIVARIUM_FOUNDERS', '1', /FOUNDERS: its name begins with the byte order mark/],
     ['export VIVARIUM_FOUNDERS', '1', /FOUNDERS: its name has further characters/],
+    ['VIVARIUM_SECRET: hidden', '1', /^(?!.*hidden).*SECRET: its name has further characters/],
     ['vivarium_founders', '1', /founders: its name must be in capitals$/],
     ['VIVARIUM_ZONES', '1', /ZONES: expected VIVARIUM_ and one of ACCEPT_SECRET, ADVERTISE, /],
-    ['VIVARIUM_A_PORT', 'A_PORT=tcp:', /^open ignores the variable VIVARIUM_A_PORT:/],
-    ['VIVARIUM_B_PORT', 'udp://a', /^$/],
-    ['VIVARIUM_PORT_80_TCP', '1', /^$/],
-    ['VIVARIUM_UNSET', undefined, /^$/],
-    ['VIVARIUM_SEED', '1', /^$/],
-    ['REVIVARIUM_DIR', '1', /^$/],
+    ['VIVARUIM_DIR', '/a', /VIVARUIM_DIR: expected/],
+    ['VIVARIUM_PORT', '2181', /VIVARIUM_PORT: expected/],
+    ['VIVARIUM_A_PORT', 'A_PORT=tcp:', /^unknown variable VIVARIUM_A_PORT:/],
   ]
-  for (const [name, value, warning] of rows)
-    t.regex(warningsOf(() => warnOfUnknownVariables({ [name]: value })).join(), warning)
+  for (const [name, value, message] of rows)
+    t.throws(() => checkVariableNames({ [name]: value }), { code, message })
 })
 
-test('a replica without discovery warns of each variable for instances', (t) => {
+test('a replica without discovery refuses each variable for instances', (t) => {
   for (const name of ['ADVERTISE', 'FOUNDERS', 'NAME', 'VOTERS', 'ZONE'])
-    t.deepEqual(
-      warningsOf(() => deployment({ [name]: '1' })),
-      [`VIVARIUM_${name} has no effect without VIVARIUM_DISCOVER or the option 'discover'`],
-    )
+    t.throws(() => deployment({ [name]: '1' }), {
+      code,
+      message: `VIVARIUM_${name} has no effect without VIVARIUM_DISCOVER or the option 'discover'`,
+    })
 })

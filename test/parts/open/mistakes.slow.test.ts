@@ -5,7 +5,7 @@ import { warnIfUnexpanded } from '../../../lib/app/api/unexpanded-path.js'
 import { open } from '../../../lib/index.js'
 import type { Shared } from '../../../lib/index.js'
 import { start } from '../../../lib/open/start.js'
-import { warnOfUnknownVariables } from '../../../lib/open/unknown-variables.js'
+import { checkVariableNames } from '../../../lib/open/unknown-variables.js'
 import { Lock, Locks, ReadWriteLock, Semaphore, SimpleLock } from '../../../lib/recipes/index.js'
 import { rootPath, warningsLike } from '../../support.js'
 import { inBoth, services } from './support.js'
@@ -16,43 +16,36 @@ const nameFor = ({ zk }: Shared): string => (zk.hasWholeTree ? 'replica' : 'clie
 const pathsIn = (warnings: string[]): string[] =>
   warnings.map((text) => /\/[^\s,]+/.exec(text)![0]).sort()
 
-test.serial('a variable without effect is named once, and its value is not shown', async (t) => {
+test.serial('a mistyped variable is refused, and its value is not shown', async (t) => {
   const { zk } = await services(t, 'replicas')
-  const warnings = warningsLike(t, /ignores the variable/)
-  const expected = {
-    VIVARIUM_DISCOVERY: /VIVARIUM_DISCOVERY: expected .* DISCOVER,/,
-    VIVARUIM_DIR: /VIVARUIM_DIR: expected/,
-    VIVARIUM_PORT: /VIVARIUM_PORT: expected/,
-    vivarium_peers: /vivarium_peers: .* capitals/,
-    '\ufeffVIVARIUM_DISCOVER': /VIVARIUM_DISCOVER: .* byte order mark/,
-    'VIVARIUM_SECRET: hidden': /VIVARIUM_SECRET: .* further characters/,
-  }
-  const values = Object.fromEntries(Object.keys(expected).map((name) => [name, 'hidden']))
-  await start({ session: zk }, values)
-  await start({ session: zk }, values)
-  const found = await warnings()
-  t.is(found.length, 6)
-  for (const [index, pattern] of Object.values(expected).entries()) t.regex(found[index]!, pattern)
-  t.notRegex(found.join(), /hidden/)
+  await t.throwsAsync(start({ session: zk }, { VIVARIUM_CONECT: 'hidden' }), {
+    code: 'BAD_ARGUMENTS',
+    message: /^(?!.*hidden)unknown variable VIVARIUM_CONECT: expected .* CONNECT,/,
+  })
 })
 
-test.serial('the variables of the library and of Kubernetes get no warning', async (t) => {
-  const warnings = warningsLike(t, /ignores the variable/)
+test.serial('the variables of the library and of Kubernetes are accepted', (t) => {
   const own = readdirSync(rootPath('lib'), { recursive: true, encoding: 'utf8' })
     .filter((file) => file.endsWith('.ts'))
     .flatMap(
       (file) => readFileSync(rootPath(`lib/${file}`), 'utf8').match(/\w*VIVARIUM_\w+/g) ?? [],
     )
-  warnOfUnknownVariables({
+  const values = {
     ...Object.fromEntries(own.map((name) => [name, '1'])),
     VIVARIUM_SERVICE_HOST: '10.0.0.1',
     VIVARIUM_SERVICE_PORT_HTTP: '80',
+    VIVARIUM_PORT: 'tcp://10.0.0.1:80',
+    VIVARIUM_PORT_80_TCP: 'tcp://10.0.0.1:80',
+    VIVARIUM_SHOP_SERVICE_HOST: '10.0.0.1',
+    VIVARIUM_DNS_PORT: 'udp://10.0.0.1:53',
     VIVARIUM_SHOP_PORT: 'tcp://10.0.0.1:80',
     VIVARIUM_PORT_80_TCP_ADDR: '10.0.0.1',
     VIVARIUM_EMPTY: '',
+    VIVARIUM_UNSET: undefined,
     MY_VIVARIUM_DIR: '/a',
-  })
-  t.deepEqual(await warnings(), [])
+    REVIVARIUM_DIR: '/a',
+  }
+  t.notThrows(() => checkVariableNames(values))
 })
 
 test.serial('only a path that a shell would have expanded gets a warning', async (t) => {

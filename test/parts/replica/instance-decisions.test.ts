@@ -111,18 +111,6 @@ test('an instance founds nothing for thirty seconds after it has seen data', (t)
   t.true(own.propose(31_000, rosterOf(), []).isAgreed)
 })
 
-test('without founders, only a main slot that is sure of its neighbours asks its archive', (t) => {
-  for (const [options, uncertainty, founders] of [
-    [{}, undefined, [2]],
-    [{}, 'a lookup', []],
-    [{ mainId: 9 }, undefined, []],
-  ] as const) {
-    const own = founding({ founders: 0, hasArchive: true, ...options })
-    t.like(own.propose(0, rosterOf(uncertainty), []), { isAgreed: false })
-    t.deepEqual(own.propose(0, rosterOf(uncertainty), []).founders, [...founders])
-  }
-})
-
 test('a founder waits for its archive, and asks it one question at a time', (t) => {
   const effects: unknown[] = []
   const gate = new ArchiveGate(2, (effect) => effects.push(effect))

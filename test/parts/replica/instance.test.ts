@@ -136,8 +136,8 @@ test('an instance founds after two steady seconds, warns once, and then looks up
 })
 
 test('an empty instance that leaves ends at once, and neither founds nor asks its archive', (t) => {
-  for (const founders of [0, 1]) {
-    const host = new Host({ founders, hasArchive: founders === 0 })
+  for (const hasArchive of [true, false]) {
+    const host = new Host({ founders: 1, hasArchive })
     host.give({ kind: 'leave' })
     host.runTo(3000)
     t.deepEqual([host.take('left'), host.take('warn'), host.take('askArchive')], [[0], [], []])
@@ -145,8 +145,14 @@ test('an empty instance that leaves ends at once, and neither founds nor asks it
   }
 })
 
+test('with founders 0, an instance does not ask its archive', (t) => {
+  const host = new Host({ founders: 0, hasArchive: true })
+  host.runTo(3000)
+  t.deepEqual(host.take('askArchive'), [])
+})
+
 test('a founder continues the state from its archive as the only voter', (t) => {
-  const [leader, host] = [new Leader(), new Host({ founders: 0, hasArchive: true })]
+  const [leader, host] = [new Leader(), new Host({ founders: 1, hasArchive: true })]
   leader.submit(leader.openSession(), create('/a'))
   leader.commit()
   host.runTo(2000)

@@ -98,6 +98,8 @@ test('a member without its database starts only if others may refill it', (t) =>
     ['lost voters', 'lost member', 'lost member'],
   )
   t.is(situationOf(lost, { asked: { kind: 'instance' }, isInstance: true }), 'lost member')
+  const rescued = ['rescued-1.backup']
+  t.is(situationOf([], { asked: { kind: 'instance' }, isInstance: true, rescued }), 'lost member')
 })
 
 test('any evidence in an archive prevents a silent empty start', (t) => {

@@ -41,7 +41,6 @@ function scene(t: ExecutionContext, socketName = '1.sock') {
     },
   }
   const host = {
-    pathConflict: undefined,
     abort: noting(calls, 'abort'),
     reopenDisk: () => void [calls.push('reopen disk'), (state.lost = [])],
     listenAgain: (...args: unknown[]) =>
@@ -161,17 +160,16 @@ test('after a deletion, a slot without a database is adopted late, and only with
   t.deepEqual(adoptable(), [2, 3])
 })
 
-test('other data at the configured path causes one warning, and shows until it is gone', async (t) => {
-  const { dir, path, state, files, host, next } = scene(t)
+test('other data at the configured path stops the replica', async (t) => {
+  const { dir, path, state, files, next } = scene(t)
+  state.isOther = true
   for (const own of [dir, 'the directory that was moved from there']) {
-    const text = `${path} now leads to another data directory, while this process still uses ${own}. Two ensembles share neither writes nor locks. Stop the processes of both directories, keep both, and let the path lead to the one whose data you need`
-    state.isOther = true
-    t.deepEqual([await next(), await next()], [[200, text], [Infinity]])
-    t.is<unknown, unknown>(host.pathConflict, text)
-    state.isOther = false
-    t.deepEqual([await next(), host.pathConflict], [[Infinity], undefined])
+    const [ms, call] = await next()
+    t.is(ms, 200)
+    t.regex(String(call), /^abort.*FOREIGN_CLUSTER/)
+    const text = `${path} now leads to another data directory, while the data of this process is in ${own}.`
+    t.true(String(call).includes(text))
     files.isMovedAway = true
-    state.lost = ['1.db']
   }
 })
 

@@ -179,7 +179,7 @@ test('a member warns of a missing database, and of mixed files', async (t) => {
   damage = `a ${MIXED}`
   await outcome('listed', { peers })
   t.deepEqual(warnings, [
-    `${dir} has 1.db.witness, but its database 1.db is missing. This member starts empty, and only other members or an archive can bring the data back`,
+    `${dir} has 1.db.witness, but this member's database is missing. This member waits for the data of the others, and founds no ensemble. Only if no member has data, end all, move their directories aside, and restore a backup or start empty`,
     `${dir}/1.db had mixed files (${damage}). It is kept unchanged as ${dir}/1.db.damaged, and a leader must refill this replica. If no leader appears, see "Files of different moments" in docs/running/faults.md`,
   ])
 })

@@ -149,11 +149,11 @@ test('a View whose port throws fails once with that error, and sends nothing mor
 test('a status shows the adopted members, and the optional fields only if they are set', (t) => {
   const { view } = scene()
   const peers = [{ id: 2, adopter: 1 }, { id: 3, adopter: 2 }, { id: 4 }]
-  const reported = { id: 1, peers, counters: {}, isSettled: false, pathConflict: 'moved' }
+  const reported = { id: 1, peers, counters: {}, isSettled: false }
   const status = statusOf(view, reported as never, 0, undefined)
-  t.deepEqual([status.adopted, status.settled, status.pathConflict], [[2], false, 'moved'])
+  t.deepEqual([status.adopted, status.settled], [[2], false])
   t.deepEqual(
-    ['settled', 'pathConflict', 'error'].filter((key) => key in view.status()),
+    ['settled', 'error'].filter((key) => key in view.status()),
     [],
   )
 })

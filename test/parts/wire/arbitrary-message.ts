@@ -150,7 +150,6 @@ export function status(random: Random): ReplicaStatus {
     spansMachines: bool(random) || undefined,
     epochEnds: bool(random) ? undefined : [count(random)],
     base: bool(random) ? undefined : count(random),
-    pathConflict: bool(random) ? undefined : 'it leads to another directory',
     stalled: bool(random) ? undefined : [{ id: 2, pid: 4711, reason: 'it is stopped' }],
     counters: { proposals: count(random), 'link.bytes': count(random) },
   }

@@ -152,15 +152,12 @@ test('a member that is not established names what it waits for', (t) => {
   const synchronize = 'replica 2, the elected leader, to synchronize this replica'
   t.deepEqual(
     [0, 1, 3, 4].map((steps) => follower(steps).zab.role.waitingFor()),
-    [`${synchronize} (info)`, `${synchronize} (epochAcked)`, `${synchronize} (acked)`, undefined],
+    [synchronize, synchronize, synchronize, undefined],
   )
-  t.is(
-    leader(0).leading.waitingFor(),
-    'a quorum to follow it (gathering; replicas 2, 3 do not follow yet)',
-  )
+  t.is(leader(0).leading.waitingFor(), 'a quorum to follow it (replicas 2, 3 do not follow yet)')
   const { leading, receive } = leader(1)
   receive(3, INFO)
-  t.is(leading.waitingFor(), 'a quorum to follow it (discovery)')
+  t.is(leading.waitingFor(), 'a quorum to follow it')
 })
 
 test('a leader drops a learner that breaks the protocol, says why, and goes on', (t) => {

@@ -143,26 +143,14 @@ async function changeSecret(platform: Platform, archive: SimulatedArchive): Prom
   demand(listingOf(archive).kept.length > before, 'pruning', () => 'no backup was kept')
 }
 
-/**
- * Instances with `founders: 0` name the archive's backup, and restore it only with `autoRestore`.
- */
+/** Instances with `founders: 0` leave the restore to others. */
 async function forbidFounding(platform: Platform, archive: SimulatedArchive): Promise<void> {
   const written = await endAll(platform, archive)
-  archive.autoRestore = false
   const waiting = platform.start({ founders: 0 })
   await platform.pass(40_000)
   demand(!waiting.hasData, 'founding', () => '`founders` is 0')
-  demand(
-    /autoRestore/.test(`${waiting.status?.waitingFor}`),
-    'warnings',
-    () => 'it names no backup',
-  )
   platform.kill(waiting)
-  archive.autoRestore = true
-  await restores(platform, written, async () => {
-    for (let count = platform.random.range(1, 3); count > 0; count--)
-      platform.start({ founders: 0 })
-  })
+  await restores(platform, written)
 }
 
 /** The archive goes back to the time before the last restore, while the ensemble runs. */

@@ -55,6 +55,23 @@ test('with founders 0, empty instances found nothing', async (t) => {
   t.is(platform.ledger.ensembles.size, 0)
 })
 
+for (const lost of [1, 3]) {
+  test(`instances with traces of lost data join, but never found: ${lost} of 3`, async (t) => {
+    const platform = await platformWith(3)
+    const machines = platform.instances.map(({ machine }) => machine)
+    for (const each of platform.instances) platform.kill(each)
+    // The database that replaces a missing one has no cluster id, and is marked as damaged.
+    for (const { disk } of machines.slice(0, lost)) disk.rot = 'meta'
+    for (const machine of machines) platform.start({ machine })
+    await platform.pass(60_000)
+    t.is(platform.ledger.ensembles.size, 1)
+    t.deepEqual(
+      platform.instances.map(({ hasVote }) => hasVote),
+      machines.map(() => lost === 1),
+    )
+  })
+}
+
 test('a founding that breaks off before its first txn begins again', async (t) => {
   const platform = emptyPlatform()
   await begin(platform, 3, 0)

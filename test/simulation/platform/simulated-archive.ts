@@ -31,7 +31,6 @@ export class SimulatedArchive {
   isReadOnly = false
   /** That of the instances that start from now on. */
   secret = 'first'
-  autoRestore = false
   /** What the directory of each disk remembers. */
   readonly remembered: WeakMap<Disk, ArchivingState | undefined> = new WeakMap()
   /** The warnings of all savers. */
@@ -58,11 +57,7 @@ export class SimulatedArchive {
       const clusterId = own + familyOf(disk.meta.clusterId)
       return { file, clusterId, manualEpoch: () => 0, earlierEpoch: 0 }
     }
-    const rights = {
-      mayFound: host.options.founders > 0,
-      mayRestore: host.options.founders > 0 || this.autoRestore,
-    }
-    const founder = new Founder(around, download, rights)
+    const founder = new Founder(around, download)
     const ownership = this.#ownershipOf(host.machine.disk)
     this.#parts.set(host, { founder, ownership, secret: this.secret })
     const saver = new Saver(around, ownership, (use) => use(this.#backupOf(host, process.applied)))

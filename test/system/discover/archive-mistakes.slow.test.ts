@@ -28,8 +28,6 @@ import { Listing } from '../../../lib/app/archive/listing.js'
 import { writeLastBackup } from '../../../lib/app/archive/last-backup.js'
 import { join } from '../../../lib/index.js'
 import type { JoinOptions, Session } from '../../../lib/index.js'
-import { deploymentOf } from '../../../lib/open/open-options.js'
-import { Variables } from '../../../lib/open/variables.js'
 import { HAS_PROC, IS_WINDOWS } from '../../../lib/shell/platform/system.js'
 import { eventually, rootPath, temporaryDirectory, warningsLike } from '../../support.js'
 import type { Scope } from '../../support.js'
@@ -112,14 +110,47 @@ test("a directory can be claimed under Node's permission model", async (t) => {
   t.is(stdout, 'true text\n')
 })
 
-test('the warning of a failed last save is printed before `drain` resolves', async (t) => {
-  const root = temporaryDirectory(t)
-  const { stderr } = await runProgram(`
-    import { open } from '/module/index.js'
-    const shared = await open(${JSON.stringify({ dir: root, archive: pathOf(root, 'missing') })})
-    await shared.drain()
-    process.exit()`)
-  t.regex(stderr, /ends without a last save/)
+/** Runs a service that writes, loses its archive, and then runs `ending`. */
+function loseArchive(scope: Scope, archive: string, ending: string): ReturnType<typeof runProgram> {
+  return runProgram(`
+    import { renameSync } from 'node:fs'
+    import { gracefulShutdown, open } from '/module/index.js'
+    const archive = ${JSON.stringify(archive)}
+    const shared = await open({ dir: ${JSON.stringify(temporaryDirectory(scope))}, archive })
+    renameSync(archive, archive + '.away')
+    await shared.zk.create('/last')
+    ${ending}`)
+}
+
+function newArchive(scope: Scope): string {
+  const archive = pathOf(temporaryDirectory(scope), 'archive')
+  mkdirSync(archive)
+  return archive
+}
+
+for (const [name, ending, stdout] of [
+  [
+    '`drain`',
+    'await shared.drain().catch(({ code }) => { console.log(code); process.exitCode = 1 })',
+    'STORAGE\n',
+  ],
+  ['a `drain` that nobody awaits', 'void shared.drain()', ''],
+  ['a `close` that nobody awaits', "void shared.store('s').set('k', 1); void shared.close()", ''],
+  [
+    '`gracefulShutdown`',
+    "gracefulShutdown(shared, { cleanup: () => console.log('clean') })()",
+    'clean\n',
+  ],
+] as const)
+  test(`a failed last save fails ${name}`, async (t) => {
+    t.like(await t.throwsAsync(loseArchive(t, newArchive(t), ending)), { code: 1, stdout })
+  })
+
+test('the last save outlasts a short failure of the archive', async (t) => {
+  const archive = newArchive(t)
+  const back = "setTimeout(() => renameSync(archive + '.away', archive), 3000)"
+  await loseArchive(t, archive, `${back}; await shared.close()`)
+  t.true(listingOf(archive).hasEndedInOrder)
 })
 
 test.serial('an empty archive that is read-only stops a founding', async (t) => {
@@ -183,6 +214,8 @@ test.serial(
   async (t) => {
     const [archive, dir] = [pathOf(temporaryDirectory(t), 'late'), temporaryDirectory(t)]
     const file = pathOf(dir, 'archiving-report.json')
+    // Only a directory that has data starts without its archive.
+    await write({ dir }, '/earlier')
     await using _ = await join({ dir, archive })
     await eventually('there is a report', () => existsSync(file))
     // With a second name, a file that replaces this one cannot get the same inode.
@@ -252,35 +285,23 @@ test.serial('a restore of the newest backup takes over without a copy, and warns
   t.like(listingOf(archive), { generation: 2, kept: [], hasEndedInOrder: true })
 })
 
-test.serial(
-  'with `autoRestore`, processes of an empty directory begin with the data',
-  async (t) => {
-    const [archive, root] = [temporaryDirectory(t), temporaryDirectory(t)]
-    await write({ dir: pathOf(root, 'old'), archive, autoRestore: true }, '/old')
-    for (const name of ['._00000001.claim', '._x.backup']) writeFileSync(pathOf(archive, name), '')
-    const options = { dir: pathOf(root, 'new'), archive, autoRestore: true, size: 3 }
-    const program = `
+test.serial('processes of an empty directory begin with the data of their archive', async (t) => {
+  const [archive, root] = [temporaryDirectory(t), temporaryDirectory(t)]
+  await write({ dir: pathOf(root, 'old'), archive }, '/old')
+  for (const name of ['._00000001.claim', '._x.backup']) writeFileSync(pathOf(archive, name), '')
+  const options = { dir: pathOf(root, 'new'), archive, size: 3 }
+  const program = `
     import { join } from '/module/index.js'
     const zk = await join(${JSON.stringify(options)})
     console.log(zk.existsSync('/old') !== null)
     await zk.create('/new-', '', { sequential: true })
     await zk.close()`
-    const results = await Promise.all([1, 2, 3].map(() => runProgram(program)))
-    t.is(results.map(({ stdout }) => stdout).join(''), 'true\n'.repeat(3))
-    t.like(listingOf(archive), { generation: 2, kept: [] })
-    await using again = await join(options)
-    t.is(again.getChildrenSync('/').children.filter((name) => name.startsWith('new-')).length, 3)
-    const listed = {
-      ...options,
-      size: undefined,
-      id: 1,
-      listen: 'tcp://a:1',
-      peers: { 1: 'tcp://a:1' },
-    }
-    for (const wrong of [listed, { ...options, archive: undefined }])
-      await t.throwsAsync(join(wrong), { code: 'BAD_ARGUMENTS', message: /autoRestore/ })
-  },
-)
+  const results = await Promise.all([1, 2, 3].map(() => runProgram(program)))
+  t.is(results.map(({ stdout }) => stdout).join(''), 'true\n'.repeat(3))
+  t.like(listingOf(archive), { generation: 2, kept: [] })
+  await using again = await join(options)
+  t.is(again.getChildrenSync('/').children.filter((name) => name.startsWith('new-')).length, 3)
+})
 
 test.serial(
   'tokens grow after a rollback of the archive, beside the former directory',
@@ -299,7 +320,7 @@ test.serial(
     }
     await tokenOf('a', { founders: 1 })
     copy(archive, snapshot)
-    const lost = await tokenOf('b', { founders: 0, autoRestore: true })
+    const lost = await tokenOf('b', { founders: 1 })
     rmSync(archive, { recursive: true })
     copy(snapshot, archive)
     const warnings = warningsLike(t, /another secret.*rolled back/)
@@ -312,6 +333,7 @@ test.serial(
   '`/status` and `vivarium status` show a failure, and then the last backup',
   async (t) => {
     const [archive, dir] = [pathOf(temporaryDirectory(t), 'late'), temporaryDirectory(t)]
+    await write({ dir }, '/earlier')
     await using zk = await join({ dir, archive })
     const shown = await archiveStatusOf(t, zk)
     const says = async (pattern: RegExp): Promise<boolean> =>
@@ -354,7 +376,4 @@ test.serial('`vivarium serve` saves, and settings that cannot apply get a warnin
   ).finally(() => serving.child.kill())
   const { stderr } = await serving.catch((ended: { stderr: string }) => ended)
   t.regex(stderr, /VIVARIUM_VOTERS has no effect/)
-  const warnings = warningsLike(t, /^VIVARIUM_(ARCHIVE|VOTERS) has no effect/)
-  for (const options of [{ connect: '127.0.0.1:1' }, {}]) deploymentOf(options, new Variables(env))
-  t.is((await warnings()).length, 2)
 })

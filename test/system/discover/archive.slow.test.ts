@@ -2,7 +2,7 @@
  * The option `archive`, with real sockets and files. test/simulation/platform/ checks its rules
  * under faults.
  */
-import { mkdirSync, readdirSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, renameSync, truncateSync, writeFileSync } from 'node:fs'
 import { join as pathOf } from 'node:path'
 import test from 'ava'
 import { restore } from '../../../lib/admin/index.js'
@@ -112,9 +112,11 @@ test.serial('one machine saves, and an empty directory does not replace that', a
   await shared.close()
   const before = readdirSync(archive)
   const warnings = warningsLike(t, /cannot save to its archive: it has the data of the ensemble/)
+  // Only a start without the option can found an ensemble beside the archive's data.
+  await (await join({ dir: pathOf(root, 'empty') })).close()
   const empty = await join({ dir: pathOf(root, 'empty'), archive })
   await eventually('it warns', async () => (await warnings()).length > 0)
-  await empty.close()
+  await t.throwsAsync(empty.close(), { code: 'FOREIGN_CLUSTER' })
   t.deepEqual(readdirSync(archive), before)
   await restore(backupsIn(archive).at(-1)!, pathOf(root, 'restored'), { afterToken: 'none' })
   await using restored = await join({ dir: pathOf(root, 'restored') })
@@ -123,13 +125,14 @@ test.serial('one machine saves, and an empty directory does not replace that', a
 
 test('a service goes on without its archive, and saves when that is back', async (t) => {
   const archive = pathOf(temporaryDirectory(t), 'late')
-  await using zk = await join({ dir: temporaryDirectory(t), archive })
+  const dir = temporaryDirectory(t)
+  await (await join({ dir })).close()
+  await using zk = await join({ dir, archive })
   await eventually('it has failed', () => zk.replica.metrics()['archiveFailures']! > 0)
   await zk.create('/meanwhile')
   mkdirSync(archive)
   await eventually('it has saved', () => 'archiveAgeMs' in zk.replica.metrics(), 60_000)
   t.is(backupsIn(archive).length, 1)
-  rmSync(archive, { recursive: true })
 })
 
 test('the last save tolerates a short outage, and another process without the option', async (t) => {

@@ -8,16 +8,11 @@ import { eventually, pause, temporaryDirectory } from '../../support.js'
 import { onLinux, onUnix } from '../../systems.js'
 import { Remote } from '../remote.js'
 
-const CONFLICT = 'now leads to another data directory'
-
 /** Longer than a replica needs to check its path. */
 const NOTICED_MS = 1000
 
-function reportsConflict(remote: Remote, isExpected: boolean) {
-  return eventually(
-    `the status has ${isExpected ? 'a' : 'no'} conflict`,
-    async () => 'pathConflict' in (await remote.call('status')) === isExpected,
-  )
+function fails(remote: Remote) {
+  return eventually('the replica has failed', async () => 'error' in (await remote.call('status')))
 }
 
 function redirect(link: string, target: string) {
@@ -25,35 +20,37 @@ function redirect(link: string, target: string) {
   renameSync(`${link}.new`, link)
 }
 
-onLinux('a second ensemble at the configured path is reported, but a move is not', async (t) => {
-  const app = pathOf(temporaryDirectory(t), 'app')
-  const [dir, moved] = [pathOf(app, 'data'), pathOf(`${app}.old`, 'data')]
-  const voter = await Remote.join(t, { dir })
-  const old = await Remote.join(t, { dir })
-  // The remaining process runs two replicas, and must still warn only once.
-  await voter.kill()
-  await old.call('create', '/before', '')
-  renameSync(app, `${app}.old`)
-  await pause(NOTICED_MS)
-  mkdirSync(dir, { recursive: true })
-  await pause(NOTICED_MS)
-  t.false(old.output.includes(CONFLICT))
+onLinux(
+  'a second ensemble at the configured path stops the first, but a move does not',
+  async (t) => {
+    const app = pathOf(temporaryDirectory(t), 'app')
+    const [dir, moved] = [pathOf(app, 'data'), pathOf(`${app}.old`, 'data')]
+    const voter = await Remote.join(t, { dir })
+    const old = await Remote.join(t, { dir })
+    // The remaining process runs two replicas, and both must stop.
+    await voter.kill()
+    await old.call('create', '/before', '')
+    renameSync(app, `${app}.old`)
+    await pause(NOTICED_MS)
+    mkdirSync(dir, { recursive: true })
+    await pause(NOTICED_MS)
+    await old.call('create', '/order', 'paid')
 
-  const next = await Remote.join(t, { dir })
-  await reportsConflict(old, true)
-  await old.call('create', '/order', 'paid')
-  const { code, stderr } = await vivarium(['status', '--dir', moved])
-  t.is(code, 0)
-  t.true(stderr.includes(`${dir} ${CONFLICT}, while this process still uses ${moved}.`))
-  t.is(old.output.split(CONFLICT).length, 2)
+    const next = await Remote.join(t, { dir })
+    await fails(old)
+    await t.throwsAsync(old.call('create', '/late', ''), { code: 'REPLICA_FAILED' })
+    await eventually('no replica runs there', async () =>
+      (await vivarium(['status', '--dir', moved])).stderr.includes('no replica runs'),
+    )
 
-  await Promise.all([old.kill(), next.kill()])
-  renameSync(dir, `${dir}.aside`)
-  renameSync(moved, dir)
-  t.is(await (await Remote.join(t, { dir })).call('data', '/order'), 'paid')
-})
+    await Promise.all([old.kill(), next.kill()])
+    renameSync(dir, `${dir}.aside`)
+    renameSync(moved, dir)
+    t.is(await (await Remote.join(t, { dir })).call('data', '/order'), 'paid')
+  },
+)
 
-onUnix('a switch of releases is reported only while it leads to other data', async (t) => {
+onUnix('a switch of releases stops a replica only if it leads to other data', async (t) => {
   const root = temporaryDirectory(t)
   for (const name of ['shared', 'a', 'b', 'c']) mkdirSync(pathOf(root, name))
   for (const name of ['a', 'b']) symlinkSync('../shared', pathOf(root, name, 'data'))
@@ -63,14 +60,12 @@ onUnix('a switch of releases is reported only while it leads to other data', asy
   redirect(current, 'b')
   rmSync(pathOf(root, 'a'), { recursive: true })
   await pause(NOTICED_MS)
-  t.false(remote.output.includes(CONFLICT))
+  await t.notThrowsAsync(remote.call('create', '/order', 'paid'))
 
   await Remote.join(t, { dir: pathOf(root, 'other') })
   symlinkSync('../other', pathOf(root, 'c', 'data'))
   redirect(current, 'c')
-  await reportsConflict(remote, true)
-  redirect(current, 'b')
-  await reportsConflict(remote, false)
+  await fails(remote)
 })
 
 onLinux('the backup of a session has its own ensemble after a move', async (t) => {
@@ -79,7 +74,7 @@ onLinux('the backup of a session has its own ensemble after a move', async (t) =
   const zk = await join({ dir })
   t.teardown(() => zk.close())
   renameSync(dir, pathOf(root, 'moved'))
-  await Remote.join(t, { dir })
+  mkdirSync(dir)
   await backup(zk, file)
   t.is((await checkBackup(file)).origin.clusterId, zk.replica.status().clusterId)
 })
@@ -97,7 +92,6 @@ onUnix('a move by copying and deleting warns of the copy, and works after a stop
   t.regex(remote.output, /start no process on that copy/)
   await remote.call('create', '/order', 'paid')
   await remote.kill()
-  t.false(remote.output.includes(CONFLICT))
   renameSync(moved, `${moved}.aside`)
   move()
   t.is(await (await Remote.join(t, { dir: moved })).call('data', '/order'), 'paid')

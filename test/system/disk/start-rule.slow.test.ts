@@ -1,14 +1,19 @@
 /** The rule of starts with real files: what it refuses, and whether its advice helps. */
+import { execFile } from 'node:child_process'
 import {
   copyFileSync,
+  mkdirSync,
   readFileSync,
   readdirSync,
   renameSync,
   rmSync,
   statSync,
   truncateSync,
+  writeFileSync,
 } from 'node:fs'
 import { join as path } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { promisify } from 'node:util'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { backup, restore } from '../../../lib/admin/index.js'
@@ -21,7 +26,7 @@ import { connect } from '../../../lib/shell/storage/sqlite.js'
 import { checkStart } from '../../../lib/shell/thread/check-start.js'
 import { vivarium } from '../../parts/cli/support.js'
 import { subsetsOf } from '../../subsets.js'
-import { eventually, pause, temporaryDirectory, warningsLike } from '../../support.js'
+import { eventually, pause, rootPath, temporaryDirectory, warningsLike } from '../../support.js'
 import { onUnix } from '../../systems.js'
 import { Remote } from '../remote.js'
 
@@ -137,6 +142,89 @@ test('an only listed member without its database starts from a backup, or empty 
   t.true(await hasOrder(options))
 })
 
+/** The options of three listed members with new directories. */
+function threeMembers(t: ExecutionContext, archive?: string): JoinOptions[] {
+  const root = temporaryDirectory(t)
+  const peers = Object.fromEntries([1, 2, 3].map((id) => [id, `unix:${root}/${id}.sock`]))
+  return [1, 2, 3].map((id) => ({
+    dir: path(root, `${id}`),
+    id,
+    listen: peers[id],
+    peers,
+    archive,
+  }))
+}
+
+/** Runs all members together, and tells which of them have the order. */
+async function runAll(members: readonly JoinOptions[], orders: boolean): Promise<boolean[]> {
+  const all = await Promise.all(members.map((each) => join(each)))
+  if (orders) await all[0]!.create('/order')
+  await Promise.all(all.map((zk) => zk.sync()))
+  const found = all.map((zk) => zk.existsSync('/order') !== null)
+  await Promise.all(all.map((zk) => zk.close()))
+  return found
+}
+
+/** Starts all members, and tells whether they found an ensemble or report their lost quorum. */
+async function founds(t: ExecutionContext, members: readonly JoinOptions[]): Promise<boolean> {
+  const all = await Promise.all(members.map((each) => join({ ...each, readWithoutLeader: true })))
+  t.teardown(() => Promise.all(all.map((zk) => zk.close({ timeout: 0 }))))
+  const status = () => all[0]!.replica.status()
+  await eventually(
+    'they have decided',
+    () => status().established || /3 of 3 voters have lost/.test(`${status().waitingFor}`),
+    60_000,
+  )
+  const { established } = status()
+  await Promise.all(all.map((zk) => zk.close({ timeout: 0 })))
+  return established
+}
+
+onUnix('members with traces of lost data join, but found nothing at any start', async (t) => {
+  const members = threeMembers(t)
+  await runAll(members, true)
+  rmSync(path(members[2]!.dir, '3.db'))
+  t.deepEqual(await runAll(members, false), [true, true, true])
+  for (const { dir, id } of members) rmSync(path(dir, `${id}.db`))
+  t.deepEqual([await founds(t, members), await founds(t, members)], [false, false])
+})
+
+onUnix(
+  'empty listed members join, but found nothing beside the data of their archive',
+  async (t) => {
+    const archive = temporaryDirectory(t)
+    const members = threeMembers(t, archive)
+    await runAll(members, true)
+    rmSync(members[2]!.dir, { recursive: true })
+    t.deepEqual(await runAll(members, false), [true, true, true])
+    t.false(await founds(t, threeMembers(t, archive)))
+    const [dir, listen] = [newDirectory(t), members[0]!.listen!]
+    await t.throwsAsync(hasOrder({ dir, archive, id: 1, listen, peers: { 1: listen } }), {
+      code: 'DAMAGED',
+      message: /its archive has \S+\.backup.*vivarium restore/,
+    })
+  },
+)
+
+test('a relative directory is not created below a project that has it', async (t) => {
+  const project = temporaryDirectory(t)
+  const scripts = path(project, 'tools', 'scripts')
+  mkdirSync(scripts, { recursive: true })
+  const program = `import { open } from '${pathToFileURL(rootPath('dist/module/index.js')).href}'
+    await (await open()).close()`
+  const run = (cwd: string, env: object = {}) =>
+    promisify(execFile)(process.execPath, ['--input-type=module', '-e', program], {
+      cwd,
+      env: { ...process.env, ...env },
+    })
+  await order({ dir: path(project, 'data') })
+  writeFileSync(path(project, 'package.json'), '{}')
+  await t.throwsAsync(run(scripts), { message: /would be new, but the project in .* has its data/ })
+  t.deepEqual(readdirSync(scripts), [])
+  await run(scripts, { VIVARIUM_DIR: path(scripts, 'data') })
+  await t.notThrowsAsync(run(scripts), 'stored data opens')
+})
+
 test('an unfinished first start may be moved aside, but a directory with data is not told so', async (t) => {
   const dir = newDirectory(t)
   await (await Remote.join(t, { dir, size: 3, readWithoutLeader: true })).kill()
@@ -161,7 +249,7 @@ test('a rescued backup prevents an empty start, but not one with data', async (t
   await t.throwsAsync(hasOrder({ dir: emptied }), { code: 'DAMAGED', message: /rescued-2026/ })
   const archive = temporaryDirectory(t)
   await backup(dir, path(archive, 'first.backup'))
-  await t.throwsAsync(hasOrder({ dir: emptied, archive, autoRestore: true }), { code: 'DAMAGED' })
+  await t.throwsAsync(hasOrder({ dir: emptied, archive }), { code: 'DAMAGED' })
   t.true(await hasOrder({ dir }))
 })
 
@@ -190,7 +278,7 @@ test.serial(
 )
 
 function restoresOrder(t: ExecutionContext, archive: string): Promise<boolean> {
-  return hasOrder({ dir: newDirectory(t), archive, autoRestore: true })
+  return hasOrder({ dir: newDirectory(t), archive })
 }
 
 test('an archive that has lost its backups starts nothing empty, in any subset of its files', async (t) => {
@@ -214,7 +302,7 @@ test('an archive that has lost its backups starts nothing empty, in any subset o
       clock,
       warn: () => undefined,
     }
-    const founder = new Founder(env, () => t.fail(), { mayFound: true, mayRestore: true })
+    const founder = new Founder(env, () => t.fail())
     await founder.answer(false)
     now += 60_000
     const { kind } = await founder.answer(false)

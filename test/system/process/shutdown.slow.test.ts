@@ -402,6 +402,6 @@ test.serial('a replica that opens during the cleanup makes its last save', async
     gracefulShutdown(shared, { cleanup, timeout: 100_000 })`,
   )
   t.deepEqual(await stop(child), [0])
-  await using restored = await open({ dir, archive, autoRestore: true })
+  await using restored = await open({ dir, archive })
   t.is(await restored.store('orders').get('a'), 'paid')
 })

@@ -170,7 +170,7 @@ for (const version of readdirSync(STORED).filter((each) => isSince(each, '0.5.0'
     test.serial(`${version}: an archive is restored with ${given}`, async (t) => {
       const warnings = warningsLike(t, /another secret/)
       const [dir, archive] = [temporaryDirectory(t), copyOf(t, `${version}/archive`)]
-      const zk = await start(t, { dir, archive, secret: given, autoRestore: true })
+      const zk = await start(t, { dir, archive, secret: given })
       await checkContents(t, zk, version)
       t.truthy(zk.existsSync('/after-takeover'))
       t.is(zk.existsSync('/only-in-other'), null)

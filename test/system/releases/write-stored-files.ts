@@ -171,7 +171,7 @@ async function restoreAndFill(dir: string): Promise<void> {
   SqliteStorage.prototype.open = function () {
     return { ...open.value!.call(this), nextSnapshot: SNAPSHOT_NUMBER_MAX }
   }
-  await using zk = await join({ dir, archive, secret, autoRestore: true })
+  await using zk = await join({ dir, archive, secret })
   Object.defineProperty(SqliteStorage.prototype, 'open', open)
   await fill(zk)
   await fillSchedules(zk)

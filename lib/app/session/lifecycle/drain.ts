@@ -8,7 +8,7 @@ import type { Jobs } from './jobs.js'
 import type { Clock } from './port.js'
 import { TIMEOUT_MS_MAX } from './session-chain.js'
 import { warn } from '../../api/warning.js'
-import { ignore, SESSION_ENDED } from '../../api/ignored-errors.js'
+import { handledElsewhere, ignore, SESSION_ENDED } from '../../api/ignored-errors.js'
 import { Log } from '../../api/log.js'
 import { sessionName } from '../../api/session-name.js'
 import type { SessionState } from './session-events.js'
@@ -67,7 +67,8 @@ export function drain(
 ): Promise<boolean> {
   if (log.isEnabled) log.debug('%s drains for up to %d ms', sessionName(session.id), timeoutMs)
   const drained = closeAfterJobs(session, timeoutMs, jobs, hasUnsettled)
-  jobs.drain(drained)
+  // Only the caller of `drain` gets the error of a failed last save.
+  jobs.drain(drained.catch(handledElsewhere))
   return jobs.calls.outcomeOf(jobs, drained, () => drainForJob(session, jobs, drained))
 }
 

@@ -2,6 +2,7 @@
  * Tracks the running work that `Session.drain` waits for, such as a queue's job or a held lock.
  * Recipes register it here.
  */
+import { handledElsewhere } from '../../api/ignored-errors.js'
 import { TransientSet } from '../../../core/base/transient.js'
 import type { Clock } from './port.js'
 import { ProgramCalls } from './program-calls.js'
@@ -233,9 +234,10 @@ export class Jobs {
     }).then(() => close(timeoutMs - Math.min(Math.floor(clock.mono() - startedAt), writesMs)))
     if (this.drained === undefined) {
       this.#isStoppedByClose = true
-      this.drain(closed)
+      this.drain(closed.catch(handledElsewhere))
     }
-    return closed
+    // A promise of its own, so that a rejection that the caller ignores stays unhandled.
+    return closed.then()
   }
 
   /** Passes on the result of a job or of a lock's function, which may await the drain. */

@@ -6,6 +6,7 @@
  * that await the current one. So each call of the program is awaited by a function with a unique
  * name. If the trace lacks that name, as in another engine, the shutdown waits for the call.
  */
+import { handledElsewhere } from '../../api/ignored-errors.js'
 import { randomUUID } from 'node:crypto'
 import { isPromise } from '../../../core/base/kind.js'
 
@@ -141,6 +142,8 @@ class ShutdownPromise<T> extends Promise<T> {
     onValue?: ((value: T) => Value | PromiseLike<Value>) | null,
     onError?: ((reason: unknown) => Other | PromiseLike<Other>) | null,
   ): Promise<Value | Other> {
+    // The caller's own promise rejects too. Without a caller, the rejection stays unhandled.
+    void super.then(undefined, handledElsewhere)
     return this.#forCaller().then(onValue, onError)
   }
 }

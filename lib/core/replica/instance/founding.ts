@@ -43,15 +43,6 @@ export class Founding {
     return this.#options.founders > 0 && this.#id === this.#options.mainId
   }
 
-  /**
-   * True if this instance may restore from its archive, but founds no empty ensemble. Other
-   * founders do not count it.
-   */
-  get onlyRestores(): boolean {
-    const { founders, hasArchive, mainId } = this.#options
-    return founders === 0 && hasArchive === true && this.#id === mainId
-  }
-
   /** @param descriptors  The descriptors of the other instances. */
   propose(now: number, roster: Roster, descriptors: readonly NodeDescriptor[]): Proposal {
     const { founders: least, size } = this.#options
@@ -66,9 +57,8 @@ export class Founding {
       )
     const uncertainty = roster.uncertainty(now, STEADY_MS)
     if (least === 0) {
-      const founders = this.onlyRestores && uncertainty === undefined ? [this.#id] : []
       const proposal = waiting('an ensemble to join: it has found none, and `founders` is 0')
-      return { ...proposal, founders, ...(uncertainty === undefined && { lacksInstances: true }) }
+      return { ...proposal, ...(uncertainty === undefined && { lacksInstances: true }) }
     }
     if (uncertainty !== undefined) return waiting(uncertainty)
     const empty = descriptors.filter(({ founders }) => founders !== undefined)

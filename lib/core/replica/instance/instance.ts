@@ -388,8 +388,7 @@ export class Instance {
     descriptors: readonly NodeDescriptor[],
   ): void {
     const wanted = this.#founding.propose(now.mono, this.#roster, descriptors)
-    const asks =
-      own.founders !== undefined || (this.#founding.onlyRestores && !this.#leave.hasBegun)
+    const asks = own.founders !== undefined
     const proposal = (asks ? this.gate?.pass(now.mono, wanted) : undefined) ?? wanted
     const founders = proposal.isAgreed && own.founders !== undefined ? proposal.founders : []
     this.#proposal = proposal
