@@ -1,15 +1,15 @@
 /**
- * Sets the exit code after a failure of the replica. A failed replica no longer keeps the process
- * running, and a process manager would take the code 0 for finished work.
+ * Sets the exit code after a failure of the replica or the client. It then no longer keeps the
+ * process running, and a process manager would take the code 0 for finished work.
  */
 import { explain } from '../../core/base/explanation.js'
 import { warn } from '../api/warning.js'
-import type { Session } from '../session/session.js'
+import type { Coordinator } from '../session/coordinator.js'
 
-/** The first failure since this thread's last `join`, which replaces earlier sessions. */
+/** The first failure since this thread's last `join` or `connect`, which replaces earlier sessions. */
 let failure: Error | undefined
 
-export function watchForFailure(session: Session): void {
+export function watchForFailure(session: Coordinator): void {
   failure = undefined
   const onState = (): void => {
     if (session.state !== 'failed') return

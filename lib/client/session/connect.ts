@@ -1,4 +1,5 @@
 /** `connect`: checks the options, and gives a client the machine's clock and network. */
+import { watchForFailure } from '../../app/join/unhandled-failure.js'
 import { isBytes } from '../../core/base/kind.js'
 import { Random } from '../../core/base/random.js'
 import {
@@ -145,11 +146,13 @@ export async function connect(servers: string, options?: ConnectOptions): Promis
   const network = await networkOf(options?.tls)
   // The seed only spreads clients over the servers.
   const random = new Random((process.pid + Math.floor(performance.now() * 1000)) >>> 0)
-  return connectIn(
+  const client = await connectIn(
     { clock: LINK_CLOCK, network, random, heapBytes: heapCapacityBytes(), measureHeap },
     servers,
     options,
   )
+  watchForFailure(client)
+  return client
 }
 
 /** Like `connect`. The simulated world passes its own environment. */

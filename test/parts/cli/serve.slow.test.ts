@@ -4,10 +4,11 @@ import { chmodSync, existsSync, mkdirSync, readdirSync, writeFileSync } from 'no
 import { createServer } from 'node:net'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import ava from 'ava'
 import type { ExecutionContext } from 'ava'
 import { CAN_LIMIT_FILE_SIZE, limitFileSize } from '../../file-size-limit.js'
-import { Child, eventually, freePorts, temporaryDirectory } from '../../support.js'
+import { Child, eventually, freePorts, rootPath, temporaryDirectory } from '../../support.js'
 import { connect } from '../../../lib/client/index.js'
 import { planFromZooCfg } from '../../../lib/cli/serve/serve-plan.js'
 import {
@@ -234,6 +235,28 @@ test('servers form an ensemble from the variables of `open`', async (t) => {
     { id: 1, size: 2 },
     { id: 2, size: 2 },
   ])
+})
+
+test('a client ends with code 1 when its server comes back without the data', async (t) => {
+  const port = String(await freePorts(1))
+  const start = () =>
+    serving(startServer(t, ['--dir', temporaryDirectory(t), '--client-port', port]))
+  const server = await start()
+  const program = join(temporaryDirectory(t), 'client.mjs')
+  writeFileSync(
+    program,
+    `import { connect } from '${pathToFileURL(rootPath('dist/module/client.js')).href}'
+    const zk = await connect('${server.address}', { resume: true, sessionTimeout: 4000 })
+    for (let count = 0; count < 30; count += 1) await zk.create('/' + count)
+    console.log('written')`,
+  )
+  const client = Child.start(t, program, [])
+  await eventually('the client has written', () => client.lines.includes('written'))
+  await server.child.kill()
+  await start()
+  const { code, stderr } = await client.end()
+  t.is(code, 1)
+  t.regex(stderr, /the servers have older data/)
 })
 
 const MISUSES: readonly (readonly [readonly string[], RegExp])[] = [
