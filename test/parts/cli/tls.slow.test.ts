@@ -36,7 +36,16 @@ test('with --tls-client-auth none clients need no certificate', async (t) => {
   const own = flags(server)
   const args = ['--dir', temporaryDirectory(t), ...own, '--tls-client-auth', 'none']
   const { address } = await serve(t, args)
-  const { code } = await vivarium(['ls', '/', '--connect', address, '--tls-ca', authority.ca])
+  const { code } = await vivarium([
+    'ls',
+    '/',
+    '--connect',
+    'a.invalid',
+    '--connect',
+    address,
+    '--tls-ca',
+    authority.ca,
+  ])
   t.is(code, 0)
 })
 
@@ -59,7 +68,7 @@ test('incomplete options for TLS are wrong usage', async (t) => {
   const half = await vivarium(['serve', '--dir', dir, '--tls-cert', cert])
   t.is(half.code, 2)
   t.regex(half.stderr, /--tls-cert needs --tls-key/)
-  const missing = await vivarium(['ls', '/', '--tls-ca', '/nowhere.pem'])
+  const missing = await vivarium(['ls', '/', '--connect', 'a.invalid', '--tls-ca', '/nowhere.pem'])
   t.is(missing.code, 2)
   t.regex(missing.stderr, /--tls-ca cannot be read: ENOENT/)
 })
@@ -78,7 +87,7 @@ test('one file may hold the key and all certificates, each with a byte order mar
 test('invalid or mismatched certificate files are wrong usage', async (t) => {
   const client = authority.issue('apart', 'DNS:client')
   const refused = async (args: readonly string[], message: RegExp): Promise<void> => {
-    const { code, stderr } = await vivarium(['ls', '/', ...args])
+    const { code, stderr } = await vivarium(['ls', '/', '--connect', 'a.invalid', ...args])
     t.is(code, 2)
     t.regex(stderr, message)
     t.notRegex(stderr, /at .*js:/, 'no stack')
