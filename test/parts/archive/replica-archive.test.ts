@@ -321,7 +321,7 @@ test.serial(
           stop.signal,
         )
       t.is(await fake.msOf(restore({ kind: 'empty' })), 0)
-      for (const other of ['a1.db', 'a-rescued-1.backup', 'rescued-1.backup~'])
+      for (const other of ['a1.db', '1.db.new', 'a-rescued-1.backup', 'rescued-1.backup~'])
         writeFileSync(join(dir, other), '')
       if (name === 'abort') t.true(lock.tryAcquire())
       const restored = restore({ kind: 'wait', waitingFor: 'silence' })
