@@ -220,14 +220,17 @@ function raisesOf(context: PlanContext, znode: ImportZnode, reached: Raises): Ra
   }
   const inferred = sequenceAfter(children.map((child) => nameOf(child.path)))
   const isBehind = inferred > reached.sequence
-  const sequence = wanted.sequence ?? (isBehind ? inferred : undefined)
+  const given = wanted.sequence ?? (isBehind ? inferred : undefined)
+  // The root exists in every target. Its counter is raised anyway, and may stay greater.
+  const isRoot = path === '/'
+  const sequence = isRoot ? Math.max(given ?? 0, reached.sequence) : given
   const ofSequence = (count: number): string | undefined => {
     if (validatePath(temporaryChildOf(path)) !== undefined) return 'its path is too long'
     if (wanted.sequence === undefined && count > INFERRED_RAISE_MAX) {
       return `only the names of its children suggest that number (add "sequence":${inferred} to its line)`
     }
     // A counter below the names of the children would make later creates fail.
-    return isBehind && count <= raiseMax ? undefined : defaultObstacle(count)
+    return (isBehind || isRoot) && count <= raiseMax ? undefined : defaultObstacle(count)
   }
   return {
     version: raise('version', wanted.version, reached.version),

@@ -1,5 +1,5 @@
 // What `backup`, `restore`, `recover` and `inspect` print about real files.
-import { existsSync } from 'node:fs'
+import { existsSync, rmSync } from 'node:fs'
 import { buffer } from 'node:stream/consumers'
 import type { ExecutionContext } from 'ava'
 import { Stage } from './stage.js'
@@ -96,6 +96,7 @@ test('`restore` describes the backup and the new ensemble, and `recover` warns',
   )
   const json = await run(restoreBackup, { ...NONE, dir: `${root}/two`, size: '2' }, true)
   t.like(JSON.parse(json.slice(0, -1)), { dir: `${root}/two`, voterIds: [1, 2] })
+  rmSync(file)
   t.regex(await run(writeBackup, { dir, id: '2' }), /^read from replica 2, which does not run$/m)
   t.regex(
     await run(recoverMember, { ...NONE, dir, id: '1', lost: '2,3', yes: true }),

@@ -53,11 +53,9 @@ test.serial(
     await limitOf(from).consume('ann')
     await from.shared.lock('payouts', () => undefined)
     await from.shared.queue('mails').put('hello', { delay: 3_600_000 })
+    await from.shared.zk.delete(await from.shared.zk.create('/gone'))
     const file = await exportOf(t, from.dir, '/')
-    const { code, stderr } = await vivarium(
-      ['import', '--raise-existing', '--dir', to.dir, '/'],
-      file,
-    )
+    const { code, stderr } = await vivarium(['import', '--dir', to.dir, '/'], file)
     t.is(code, 0, stderr)
     t.like(await limitOf(to).consume('ann'), { allowed: false })
     t.like(await limitOf(to).consume('bob'), { allowed: true })
