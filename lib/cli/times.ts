@@ -11,7 +11,7 @@ interface DurationOptions {
   readonly maxMs?: number
 }
 
-/** Parses the value of the flag `name`, such as `30s` or `1.5m`, as whole ms. Only 0 needs no unit. */
+/** Parses the value of the flag `name`, such as `1.5m`, as whole ms. Only 0 needs no unit. */
 export function parseDuration(
   name: string,
   text: string,

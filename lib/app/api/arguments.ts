@@ -215,8 +215,8 @@ export function checkListener(listener: unknown): asserts listener is WatchListe
 }
 
 /**
- * Describes a value for an error message. Shows no bytes, and only the start of a long string, with a
- * mark after the quotes.
+ * Describes a value for an error message. Shows no bytes, and only the start of a long string,
+ * with a mark after the quotes.
  */
 export function describe(value: unknown): string {
   if (value === null) return 'null'

@@ -49,7 +49,7 @@ export async function serve(
   if ((file ?? dir) === undefined)
     throw usageFailure('serve needs a directory for its data: pass --dir, or set VIVARIUM_DIR')
   const given =
-    file === undefined ? planFromFlags({ ...flags, dir }) : planFromZooCfg(file, flags, dir)
+    file === undefined ? planFromFlags({ ...flags, dir: dir! }) : planFromZooCfg(file, flags, dir)
   const plan = withVariables(given, flags, variables)
   checkNoZooKeeperFiles(plan.join.dir)
   // The options of the gateway are checked before anything is created or opened.
