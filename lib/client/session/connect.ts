@@ -1,5 +1,5 @@
 /** `connect`: checks the options, and gives a client the machine's clock and network. */
-import { watchForFailure } from '../../app/join/unhandled-failure.js'
+import { watchForFailure } from '../../app/session/unhandled-failure.js'
 import { isBytes } from '../../core/base/kind.js'
 import { Random } from '../../core/base/random.js'
 import {

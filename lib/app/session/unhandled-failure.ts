@@ -4,9 +4,9 @@
  */
 import { explain } from '../../core/base/explanation.js'
 import { warn } from '../api/warning.js'
-import type { Coordinator } from '../session/coordinator.js'
+import type { Coordinator } from './coordinator.js'
 
-/** The first failure since this thread's last `join` or `connect`, which replaces earlier sessions. */
+/** The first failure since the last `join` or `connect`, which replaces earlier sessions. */
 let failure: Error | undefined
 
 export function watchForFailure(session: Coordinator): void {
