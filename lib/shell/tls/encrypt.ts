@@ -1,6 +1,7 @@
 /** The client side of TLS: encrypts a socket that this process has opened. */
 import { isIP, type Socket } from 'node:net'
 import { connect, type TLSSocket } from 'node:tls'
+import { isBytes } from '../../core/base/kind.js'
 import type { Credentials } from './credentials.js'
 import { checkName, objectionIn, printable } from './objections.js'
 import { connectWithSecret, mismatchIn } from './shared-key.js'
@@ -9,7 +10,7 @@ import { connectWithSecret, mismatchIn } from './shared-key.js'
 export type Encryption = Credentials | 'secret'
 
 export interface EncryptEvents {
-  /** The other side has shown the secret, or a certificate for `host`. It may still refuse this side. */
+  /** The other side has proved its identity. It may still refuse this side. */
   opened(socket: TLSSocket): void
   /** One side has refused the certificate of the other. The socket ends next. */
   refused(detail: string): void
@@ -30,7 +31,7 @@ export function encrypt(
   const secured = secure(socket, host, credentials)
   secured.once('secureConnect', () => events.opened(secured))
   secured.on('error', (error) => {
-    const mismatch = credentials instanceof Uint8Array ? mismatchIn(error) : undefined
+    const mismatch = isBytes(credentials) ? mismatchIn(error) : undefined
     const objection = objectionIn(error)
     if (mismatch !== undefined) events.mismatched(mismatch)
     else if (objection !== undefined) events.refused(`was refused: ${objection}`)
@@ -53,7 +54,7 @@ export function secure(
   host: string,
   credentials: Credentials | Uint8Array,
 ): TLSSocket {
-  if (credentials instanceof Uint8Array) return connectWithSecret(socket, credentials)
+  if (isBytes(credentials)) return connectWithSecret(socket, credentials)
   const name = credentials.commonHost ?? host
   return connect({
     ...credentials.context,

@@ -14,9 +14,9 @@
  * make a valid seal, and so cannot make a replica dial an arbitrary address. If it repeats a
  * recorded HELLO, the replica dials the original sender once.
  *
- * Over TCP, members with a secret link only on encrypted sockets. If the other side hangs up on TLS,
- * they still exchange HELLO and ANSWER in clear text, so that both sides learn the cause: an older
- * release, or a missing secret.
+ * Over TCP, members with a secret link only on encrypted sockets. If the other side hangs up on
+ * TLS, they still exchange HELLO and ANSWER in clear text, so that both sides learn the cause: an
+ * older release, or a missing secret.
  *
  * The encoding is fixed and small. The only input of an unauthenticated peer that reaches a general
  * parser is one JSON text of limited size.

@@ -136,7 +136,7 @@ export class Outbound {
 
   /** From now on, splits frames into checksummed parts (parts.ts). */
   enableParts(): void {
-    this.#opened.enableParts()
+    this.#opened.enableParts(this.#encrypted !== undefined)
   }
 
   /** Counts bytes that were received from the peer, and acknowledges them once there are enough. */

@@ -63,7 +63,8 @@ export class SendQueue {
   #window: SendWindow | undefined
   #heldBytes = 0
   #frames = 0
-  #parts = 0
+  /** The number of the next part; `undefined` over TLS. */
+  #parts: number | undefined
   /** The value of `servedBytes` of the lane that was the last to send. */
   #servedBytes = 0
   /** The received bytes that were not acknowledged to the other side yet. */
@@ -87,7 +88,8 @@ export class SendQueue {
   /**
    * From now on, splits frames into checksummed parts (parts.ts) and limits the bytes in transit.
    */
-  enableParts(): void {
+  enableParts(isEncrypted: boolean = false): void {
+    this.#parts = isEncrypted ? undefined : 0
     this.#window = new SendWindow()
   }
 
@@ -207,14 +209,18 @@ export class SendQueue {
     if (queue.lane > 0) this.#servedBytes = queue.servedBytes
     this.#heldBytes -= bytes
     if (first.isSplit) {
-      sealPart(part, queue.lane, !isWhole, this.#parts++)
+      sealPart(part, queue.lane, !isWhole, this.#nextPart())
       this.#window?.sent(now, bytes)
     }
     this.#write(part)
   }
 
+  #nextPart(): number | undefined {
+    return this.#parts === undefined ? undefined : this.#parts++
+  }
+
   #writeReceipt(): void {
-    this.#write(receiptOf(this.#unreportedBytes, this.#parts++, this.#keepAlive === 'question'))
+    this.#write(receiptOf(this.#unreportedBytes, this.#nextPart(), this.#keepAlive === 'question'))
     this.#unreportedBytes = 0
     this.#keepAlive = undefined
   }

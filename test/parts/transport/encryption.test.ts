@@ -25,14 +25,19 @@ const DESCRIPTOR = {
   known: [],
 }
 
-/** Starts a member behind a relay that records all bytes, and can hang up on TLS. */
+/** Starts a member behind a relay that records all bytes, and can hang up on TLS or flip a bit. */
 async function start(t: ExecutionContext, id: number, options: Partial<SocketTransportOptions>) {
   const port = await freePorts(1)
-  const line = { carried: '', breaksTls: false }
+  const line = { carried: '', breaksTls: false, flipsBit: false }
   const relay = createServer((near) => {
     const far = connect(port, '127.0.0.1')
     near.once('data', (first: Buffer) => {
       if (line.breaksTls && first[0] === 0x16) far.destroy()
+    })
+    near.on('data', (bytes: Buffer) => {
+      if (!line.flipsBit) return
+      line.flipsBit = false
+      bytes[bytes.length - 1]! ^= 1
     })
     for (const [from, to] of [
       [near, far],
@@ -97,6 +102,16 @@ test('a network that breaks TLS in one direction gets no link or descriptor in c
   t.deepEqual([one.host.links, two.host.links], [[], []])
   two.line.breaksTls = false
   await one.host.linkTo(2)
+})
+
+test('a flipped bit ends an encrypted link, and is reported', async (t) => {
+  const [one, two] = [await start(t, 1, { secret }), await start(t, 2, { secret })]
+  one.dial(two)
+  const [link] = await Promise.all([one.host.linkTo(2), two.host.linkTo(1)])
+  two.line.flipsBit = true
+  link.send(Buffer.from(VALUE))
+  await two.host.until(() => two.host.of('down').length > 0)
+  t.deepEqual([two.host.refusals, two.host.frames], [['FRAME_DAMAGED'], []])
 })
 
 test('both sides name a wrong secret, even if only one of them dials', async (t) => {
