@@ -140,7 +140,7 @@ test.serial(
     await t.throwsAsync(list(join(dir, young)), { code: 'ENOTDIR' })
     const { stat } = fs
     replace(t, fs, 'stat', (path: string, done: never) =>
-      path === dir ? stat(path, done) : (failWith('ENOENT') as typeof stat)(path, done),
+      path === dir ? stat(path, done) : failWith('ENOENT')(),
     )
     t.deepEqual(await list(dir), staying)
   },

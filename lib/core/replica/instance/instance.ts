@@ -35,6 +35,7 @@ import type { Proposal } from './founding.js'
 import { Leave } from './leave.js'
 import { continues, revivalOf } from './lineage.js'
 import {
+  apartFrom,
   loopbackWarningOf,
   missingIn,
   nameWarningOf,
@@ -187,8 +188,9 @@ export class Instance {
         return this.#roster.onListed(now.mono, input.addresses, input.failure)
       case 'descriptor':
         this.#roster.onDescriptor(now.mono, input.address, input.descriptor, input.failure)
-        if (loaded && this.#roster.findOther(this.descriptorOf(loaded))) loaded.reportStatus()
-        if (loaded === undefined || input.descriptor?.service !== this.#options.service) return
+        if (loaded === undefined) return
+        if (this.#roster.findOther(apartFrom(this.descriptorOf(loaded)))) loaded.reportStatus()
+        if (input.descriptor?.service !== this.#options.service) return
         this.#warn(now, warningOf(this.descriptorOf(loaded), input.descriptor))
         if (this.#options.isAddressDerived === true)
           this.#warn(now, loopbackWarningOf(this.descriptorOf(loaded), input.descriptor))

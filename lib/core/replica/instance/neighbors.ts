@@ -74,19 +74,20 @@ export function warningOf(
       text: `the instance at ${descriptor.address} has the same id as this one (${own.id}), so one directory is probably a copy of the other. Their data and their locks may be separate. End one of them, and give each instance a directory of its own`,
     }
   }
-  if (!isApart(own, descriptor)) return undefined
+  if (!apartFrom(own)(descriptor)) return undefined
   return {
     topic: descriptor.clusterId,
     text: `this service has two ensembles, with separate data and locks: this instance belongs to ${own.clusterId}, and the one at ${descriptor.address} to ${descriptor.clusterId}. Nothing is merged or deleted. Make a backup of both, and choose one. End all instances of the other at once, and only then start empty ones in their place`,
   }
 }
 
-/** True if two instances of one service have the data of different ensembles, and stay so. */
-export function isApart(own: NodeDescriptor, other: NodeDescriptor): boolean {
-  const haveData = [own, other].every(({ hasData, clusterId }) => hasData && clusterId !== '')
-  return (
-    haveData && other.clusterId !== own.clusterId && !mayJoin(own, other) && !mayJoin(other, own)
-  )
+/** Returns a test of whether an instance of the same service stays in another ensemble. */
+export function apartFrom(own: NodeDescriptor): (other: NodeDescriptor) => boolean {
+  return (other) =>
+    [own, other].every(({ hasData, clusterId }) => hasData && clusterId !== '') &&
+    other.clusterId !== own.clusterId &&
+    !mayJoin(own, other) &&
+    !mayJoin(other, own)
 }
 
 /**

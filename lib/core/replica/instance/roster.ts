@@ -6,7 +6,6 @@
 import { DESCRIPTOR_ADDRESSES_MAX } from '../../protocol/descriptor.js'
 import type { NodeDescriptor } from '../../protocol/descriptor.js'
 import type { InstanceEffect } from './events.js'
-import { isApart } from './neighbors.js'
 
 export interface Pace {
   readonly lookUpMs: number
@@ -104,8 +103,8 @@ export class Roster {
   }
 
   /** Updates `other`. Returns true if it has changed. */
-  findOther(own: NodeDescriptor): boolean {
-    const address = this.descriptors.find((each) => isApart(own, each))?.address
+  findOther(isApart: (descriptor: NodeDescriptor) => boolean): boolean {
+    const address = this.descriptors.find(isApart)?.address
     if (address === this.other?.otherEnsembleAt) return false
     this.other = address === undefined ? undefined : { otherEnsembleAt: address }
     return true
