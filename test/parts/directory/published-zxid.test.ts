@@ -11,6 +11,7 @@ import { createServer } from 'node:net'
 import type { ExecutionContext } from 'ava'
 import { FakeProcess, errorWith, replace } from '../../fake-process.js'
 import { ZxidReader, ZxidWriter } from '../../../lib/shell/directory/published-zxid.js'
+import { performance } from '../../../lib/shell/time/real-time.js'
 import { eventually, pause, temporaryDirectory } from '../../support.js'
 import { where } from '../../systems.js'
 import { canPublish } from './publishing.js'
@@ -173,4 +174,37 @@ test.serial('a reader opens the file again if it is deleted, or unread for 10 s'
   await eventually('the new file is open', () => reader.readPublished(1)?.zxid === 6)
   reader.close()
   t.deepEqual(await after(5000), [undefined, 2])
+})
+
+test.serial('a writer publishes again after it could not open its file', async (t) => {
+  const dir = temporaryDirectory(t)
+  const [writer, reader] = [await voterOf(t, dir, 7), new ZxidReader(dir)]
+  t.teardown(() => reader.close())
+  const { openSync } = fs
+  let isFull = true
+  replace(t, fs, 'openSync', (...args: Parameters<typeof openSync>) => {
+    if (isFull) throw errorWith('EMFILE')
+    return openSync(...args)
+  })
+  writer.write(5)
+  isFull = false
+  const later = performance.now() + 1000
+  replace(t, performance, 'now', () => later)
+  writer.write(6)
+  await eventually('the file is open', () => reader.readPublished(1) !== undefined)
+  t.is(reader.readPublished(1)?.zxid, 6)
+})
+
+test.serial('a writer closes its file once and without throwing, even if that fails', async (t) => {
+  const { writer } = await start(t)
+  const { closeSync } = fs
+  let closes = 0
+  replace(t, fs, 'closeSync', (file: number) => {
+    closes += 1
+    closeSync(file)
+    throw errorWith('EIO')
+  })
+  writer.close()
+  writer.close()
+  t.is(closes, 1)
 })
