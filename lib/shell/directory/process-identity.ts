@@ -11,7 +11,7 @@ import { codeOf } from '../../core/base/kind.js'
 import type { ProcessIdentity } from '../../core/protocol/member.js'
 import { isKnownPid } from '../platform/processes.js'
 import { HAS_PROC } from '../platform/system.js'
-import { UNREADABLE, ignore } from '../logging/ignored-errors.js'
+import { HOST_FAULTS, UNREADABLE, ignore, isOneOf } from '../logging/ignored-errors.js'
 
 /**
  * Indexes of fields in /proc/<pid>/stat, counted after the command. The command is in parentheses
@@ -20,11 +20,28 @@ import { UNREADABLE, ignore } from '../logging/ignored-errors.js'
 const STATE_FIELD = 0
 const START_TIME_FIELD = 19
 
+/** Gets the error of a read of /proc. If it returns, the value counts as unknown. */
+type OnError = (error: unknown, action: string) => void
+
+const tolerate: OnError = (error, action) => ignore(error, action, UNREADABLE)
+
+/**
+ * Like `ownProcess`, for a caller that keeps the result.
+ *
+ * @throws The error of the file system if the identity cannot be read only for the moment.
+ */
+export function lastingIdentity(): ProcessIdentity | undefined {
+  return ownProcess((error, action) => {
+    if (isOneOf(error, HOST_FAULTS)) throw error
+    tolerate(error, action)
+  })
+}
+
 /** Returns the identity of this process; `undefined` where the system does not provide it. */
-export function ownProcess(): ProcessIdentity | undefined {
-  const machine = ownMachine()
+export function ownProcess(onError: OnError = tolerate): ProcessIdentity | undefined {
+  const machine = ownMachine(onError)
   if (machine === undefined) return undefined
-  const stat = statOf(process.pid)
+  const stat = statOf(process.pid, onError)
   if (stat === 'gone' || stat === 'unknown') return undefined
   return { ...machine, pid: process.pid, startTime: stat.startTime }
 }
@@ -61,40 +78,42 @@ export function isStopped(pid: number): boolean {
   return typeof stat === 'object' && stat.state === 'T'
 }
 
-function ownMachine(): Pick<ProcessIdentity, 'bootId' | 'pidNamespace'> | undefined {
-  const pidNamespace = ownPidNamespace()
+function ownMachine(
+  onError = tolerate,
+): Pick<ProcessIdentity, 'bootId' | 'pidNamespace'> | undefined {
+  const pidNamespace = ownPidNamespace(onError)
   if (pidNamespace === undefined) return undefined
   try {
     return { bootId: readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim(), pidNamespace }
   } catch (error) {
     // /proc shows only processes, as with `ProcSubset=pid` of systemd.
-    ignore(error, 'read the boot id', UNREADABLE)
+    onError(error, 'read the boot id')
     return undefined
   }
 }
 
 /** Names the namespaces of this process. Other machines use the same names. */
-export function ownPidNamespace(): string | undefined {
+export function ownPidNamespace(onError: OnError = tolerate): string | undefined {
   if (!HAS_PROC) return undefined
   try {
     // A /proc that was mounted for another pid namespace is unusable, because its pids mean other
     // processes.
     if (Number(readlinkSync('/proc/self')) !== process.pid) return undefined
     // The time namespace is included, because start times count from its boot time.
-    return `${readlinkSync('/proc/self/ns/pid')} ${timeNamespace()}`
+    return `${readlinkSync('/proc/self/ns/pid')} ${timeNamespace(onError)}`
   } catch (error) {
     // Access to /proc is restricted.
-    ignore(error, 'read the namespaces', UNREADABLE)
+    onError(error, 'read the namespaces')
     return undefined
   }
 }
 
-function timeNamespace(): string {
+function timeNamespace(onError: OnError): string {
   try {
     return readlinkSync('/proc/self/ns/time')
   } catch (error) {
     // The kernel has no time namespaces.
-    ignore(error, 'read the time namespace', UNREADABLE)
+    onError(error, 'read the time namespace')
     return ''
   }
 }
@@ -104,11 +123,12 @@ interface ProcessStat {
   readonly startTime: number
 }
 
-function statOf(pid: number): ProcessStat | 'gone' | 'unknown' {
+function statOf(pid: number, onError = tolerate): ProcessStat | 'gone' | 'unknown' {
   let text: string
   try {
     text = readFileSync(`/proc/${pid}/stat`, 'utf8')
   } catch (error) {
+    onError(error, 'read the state of a process')
     const code = codeOf(error)
     // Other errors (EPERM, EACCES, EMFILE) do not prove that the process has exited.
     const isMissing = code === 'ENOENT' || code === 'ESRCH'

@@ -14,9 +14,11 @@ const GIB = 2 ** 30
 const SIZE = { size: 1, bytes: 2 * ZNODE_BYTES + 100, dataBytes: 100 }
 
 /** This process and three others: in its control group, in another one, and in an unknown one. */
-function scene(t: ExecutionContext, machineBytes: number) {
+function scene(t: ExecutionContext, machineBytes: number, isFullAtStart = false) {
   const time = new VirtualTime(t)
-  replace(t, process, 'constrainedMemory', () => GIB)
+  let isFull = isFullAtStart
+  // Node reports no limit if it cannot read the files of the control group.
+  replace(t, process, 'constrainedMemory', () => (isFull ? 0 : GIB))
   replaceExport(t, os, 'totalmem', () => machineBytes)
   const own = ownProcess()!
   const { readFileSync } = fs
@@ -33,6 +35,7 @@ function scene(t: ExecutionContext, machineBytes: number) {
   )
   const closed = new Set<number>()
   const limit = new MemoryLimit({}, {}, (replica) => (closed.has(replica) ? undefined : {}))
+  isFull = false
   const check = (processes: number, status: object = {}): void => {
     const memory = { totalBytes: GIB, heapBytes: heapCapacityBytes(), rowShare: 0.5 }
     t.deepEqual(limit.report({ ...SIZE, members } as never, { connected: [], ...status }, [0]), {
@@ -60,4 +63,9 @@ onLinux.serial('the members of a machine are counted again after a change, or 10
   closed.add(3)
   members[3]!.incarnation.incarnationKey += 1
   check(1, { connected: [3] })
+})
+
+onLinux.serial('a container’s limit counts even if it could not be read at the start', (t) => {
+  const { check } = scene(t, 8 * GIB, true)
+  check(2)
 })

@@ -214,3 +214,19 @@ test('a settings file that could not be read once is still put back after a dele
   settings.putBack(dir)
   t.is(fs.readFileSync(path, 'utf8'), '{}')
 })
+
+for (const file of ['boot_id', '/stat']) {
+  test(`a replica does not start without its identity if it cannot read ${file} now`, async (t) => {
+    if (!HAS_PROC) return t.pass()
+    const place = new Directory(t)
+    const { readFileSync } = fs
+    let isFull = true
+    replaceExport(t, fs, 'readFileSync', (path: string, encoding: 'utf8') => {
+      if (isFull && String(path).endsWith(file)) throw errorWith('EMFILE')
+      return readFileSync(path, encoding)
+    })
+    await t.throwsAsync(open(place).then(close), { code: 'EMFILE' })
+    isFull = false
+    await t.notThrowsAsync(open(place).then(close))
+  })
+}
