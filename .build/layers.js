@@ -18,6 +18,7 @@ const PEERS = ['express-session', 'socket.io', 'socket.io-adapter']
 /** Recipes work with every kind of session, so they know none but `Coordinator`. */
 const REPLICA_SESSION = ['app/session/session.js']
 const OWN_FILE = 'shell/thread/own-file.js'
+const LOADING = 'shell/platform/loading.js'
 const NODE = 'node:*'
 
 export const LAYERS = {
@@ -98,7 +99,7 @@ export const LAYERS = {
   'app/session': { packages: [NODE], onlyTypes: [...REPLICA, 'shell'] },
   'app/api': {
     packages: [NODE, 'devalue'],
-    only: ['shell/wire', 'shell/time', 'shell/logging', 'core/tree', ...COMMON],
+    only: ['shell/wire', 'shell/time', 'shell/logging', LOADING, 'core/tree', ...COMMON],
   },
 
   'shell/thread': { packages: [NODE, 'debug'] },

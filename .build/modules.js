@@ -7,7 +7,7 @@
  * import these modules from there.
  */
 import { build } from 'esbuild'
-import { readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join, relative, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { common, escapeToAscii, publicEntries, from, places, root, slashed } from './shared.js'
@@ -40,6 +40,9 @@ const DEBUG = `try {
   module.exports = () => () => {}
 }
 `
+
+/** An allowance for the files of packages that Node reads together with ours. */
+const PACKAGE_FILE_COUNT = 8
 
 export async function writeModules() {
   rmSync(to, { recursive: true, force: true })
@@ -86,11 +89,31 @@ export async function writeModules() {
   const preload = join(to, files.get('cluster/worker.js'))
   writeFileSync(preload, readFileSync(preload, 'utf8').replaceAll(' from "./', ' from "../'))
   writeFileSync(join(to, 'debug.cjs'), DEBUG)
+  addFileCounts()
   for (const entry of publicEntries.filter((path) => path !== 'index.js')) {
     writeFileSync(
       join(to, files.get(entry).replace(/\.js$/, '.d.ts')),
       `export * from './${entry}'\n`,
     )
+  }
+}
+
+/** Tells each `lazyModule` (lib/shell/platform/loading.ts) how many files its import reads. */
+function addFileCounts() {
+  const names = readdirSync(to).filter((name) => name.endsWith('.js'))
+  const texts = new Map(names.map((name) => [name, readFileSync(join(to, name), 'utf8')]))
+  const graph = new Map(
+    [...texts].map(([name, text]) => [
+      name,
+      [...text.matchAll(/(?:from|^import) "\.\/([^"]+\.js)";$/gm)].map(([, path]) => ({ path })),
+    ]),
+  )
+  for (const [name, text] of texts) {
+    const counted = text.replaceAll(
+      /\blazyModule\w*\(\s*\(\) => import\("\.\/([^"]+)"\)/g,
+      (call, file) => `${call}, ${closureOf(file, graph).length + PACKAGE_FILE_COUNT}`,
+    )
+    if (counted !== text) writeFileSync(join(to, name), counted)
   }
 }
 

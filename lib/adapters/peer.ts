@@ -4,6 +4,7 @@
  */
 import { createRequire } from 'node:module'
 import { pathToFileURL } from 'node:url'
+import { checkDescriptors } from '../app/api/loading.js'
 import { codeOf } from '../core/base/kind.js'
 import { ZooKeeperError } from '../core/protocol/zookeeper-error.js'
 
@@ -45,6 +46,7 @@ export function withPeer<R>(
 }
 
 function resolvePeer(name: string, entry: string): string {
+  checkDescriptors()
   try {
     return createRequire(import.meta.url).resolve(name)
   } catch (cause) {

@@ -7,6 +7,9 @@ import type { Session } from '../app/session/session.js'
 import type { Client } from '../client/index.js'
 import type { OpenOptions } from './open-options.js'
 import type { Shared } from './shared.js'
+import { lazyModule } from '../app/api/loading.js'
+
+const importStart = lazyModule(() => import('./start.js'))
 
 /**
  * Connects this process as a client to Vivarium servers or to Apache ZooKeeper, and resolves with
@@ -117,6 +120,6 @@ export function open(
 export function open(options?: string | OpenOptions): Promise<Shared>
 export async function open(options?: string | OpenOptions): Promise<Shared> {
   const variables = { ...process.env }
-  const { start } = await import('./start.js')
+  const { start } = await importStart()
   return start(typeof options === 'string' ? { dir: options } : options, variables)
 }

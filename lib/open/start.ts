@@ -17,6 +17,9 @@ import { Shared } from './shared.js'
 import { checkVariableNames } from './unknown-variables.js'
 import { Variables } from './variables.js'
 import { Log } from '../app/api/log.js'
+import { lazyModule } from '../app/api/loading.js'
+
+const importClient = lazyModule(() => import('../client/index.js'))
 
 const log = new Log('open')
 
@@ -59,7 +62,7 @@ async function sessionOf(deployment: Deployment): Promise<Coordinator> {
   if (deployment.kind === 'session') return deployment.session
   if (deployment.kind === 'client') {
     checkSupervisor()
-    const { connect } = await import('../client/index.js')
+    const { connect } = await importClient()
     const session = await connect(deployment.servers, deployment.options)
     addOpenSession(session)
     const { dataId: id } = session.scope.core as ClientCore

@@ -22,6 +22,9 @@ import type { Clock } from '../session/lifecycle/port.js'
 import type { RemoteEnd, RemoteSession } from '../view/gateway-port.js'
 import { remoteSessions, viewOf } from '../view/gateway-sessions.js'
 import { Resizes } from '../view/wanted-size.js'
+import { lazyModule } from '../api/loading.js'
+
+const importEnsembleFile = lazyModule(() => import('../../shell/directory/ensemble-file.js'))
 
 /**
  * The identity with which `replica.reconfigure` sends its requests: the superuser, because every
@@ -95,7 +98,7 @@ async function resize(
   size: number,
   change: Change,
 ): Promise<readonly Voter[]> {
-  const { sizeOf } = await import('../../shell/directory/ensemble-file.js')
+  const { sizeOf } = await importEnsembleFile()
   if (sizeOf(dir) === undefined) {
     const message =
       "reconfigure: 'size' is for a shared directory: add and remove members by their ids"

@@ -12,6 +12,10 @@ import {
 } from '../api/arguments.js'
 import { warnIfUnexpanded } from '../api/unexpanded-path.js'
 import type { ReplicaHandle } from '../session/session.js'
+import { lazyModule } from '../api/loading.js'
+
+const importWriteBackup = lazyModule(() => import('./write-backup.js'))
+const importRestore = lazyModule(() => import('./restore.js'))
 
 interface ReplicaDirectory {
   /** The path at which the replica was opened. After a move, another ensemble may be there. */
@@ -71,7 +75,7 @@ export async function backup(
   checkSignal(options.signal)
   checkText('file', file)
   if (typeof from === 'string') warnIfUnexpanded(from)
-  const { backupDirectory } = await import('./write-backup.js')
+  const { backupDirectory } = await importWriteBackup()
   if (typeof from === 'string') return backupDirectory(from, file, options, { seen: 0 })
   const replica = typeof from === 'object' && from !== null ? from.replica : undefined
   const status = replica?.status()
@@ -119,7 +123,7 @@ export async function restore(
   checkRestoreOptions(file, options)
   checkText('dir', dir)
   checkToken(options?.afterToken)
-  const { restoreBackup } = await import('./restore.js')
+  const { restoreBackup } = await importRestore()
   return restoreBackup(file, dir, options)
 }
 
@@ -139,7 +143,7 @@ export async function checkBackup(
   options: Partial<RestoreOptions> = {},
 ): Promise<CheckedBackup> {
   checkRestoreOptions(file, options)
-  const { checkBackup: check } = await import('./restore.js')
+  const { checkBackup: check } = await importRestore()
   return check(file, options)
 }
 

@@ -9,9 +9,12 @@ import type { PostedNote } from '../../shell/thread/application-note.js'
 import type { QueryClient } from './query-client.js'
 import type { StatusAnswer } from '../../shell/directory/query-message.js'
 import { onAbort } from '../api/abort.js'
-import { HOST_FAULTS, ignore, ignoring } from '../api/ignored-errors.js'
+import { ignore, ignoring } from '../api/ignored-errors.js'
 import { directoryOf } from './backup.js'
 import type { ReplicaHandle } from '../session/session.js'
+import { lazyModule } from '../api/loading.js'
+
+const importQueryClient = lazyModule(() => import('./query-client.js'))
 
 export interface DirectoryMember {
   readonly id: number
@@ -32,7 +35,7 @@ export async function askDirectory(
   const dir = directoryOf(replica)
   if (dir === undefined) return []
   try {
-    const { LiveDirectory } = await import('./query-client.js')
+    const { LiveDirectory } = await importQueryClient()
     const live = await LiveDirectory.open(dir.current())
     const asking = Promise.all(live.replicas.map(ask))
     const stop = onAbort(signal, () => {
@@ -67,9 +70,6 @@ export interface NoteWriter {
 export function openNoteWriter(replica: ReplicaHandle): NoteWriter | undefined {
   const dir = directoryOf(replica)
   if (dir === undefined) return undefined
-  // Node 20 never repeats an import that has failed, so the code of `askDirectory` is loaded now,
-  // and not at a request that may find no free descriptor.
-  import('./query-client.js').catch(ignoring('load the code for queries', HOST_FAULTS))
   const channel = openNoteChannel(dir.opened, replica.status().id)
   const writer = randomUUID()
   let isOpen = true

@@ -22,6 +22,9 @@ import type { ClientTlsOptions, Network } from '../link/network.js'
 import { openClient, sessionTimeoutMs } from './client.js'
 import type { Client } from './client.js'
 import { checkCredential } from '../link/credentials.js'
+import { lazyModule } from '../../app/api/loading.js'
+
+const importSecureNetwork = lazyModule(() => import('../link/secure-network.js'))
 
 /** The options of {@link connect}. */
 export interface ConnectOptions {
@@ -186,7 +189,7 @@ export async function connectIn(
  */
 export async function networkOf(tls: unknown): Promise<Network> {
   if (tls === undefined || tls === false) return TCP
-  const { credentialsOf, secureNetwork } = await import('../link/secure-network.js')
+  const { credentialsOf, secureNetwork } = await importSecureNetwork()
   const credentials = credentialsOf(tls)
   return secureNetwork(credentials, credentials)
 }

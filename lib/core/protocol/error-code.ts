@@ -134,7 +134,8 @@ export const ERRNO = {
   STORAGE: -913,
   /**
    * The installation is unusable: SQLite or the replica thread's entry file is missing, the library
-   * was bundled, or the process has two versions of it (`npm ls vivarium` shows them).
+   * was bundled, or the process has two versions of it (`npm ls vivarium` shows them). Or Node
+   * could not read a file of the library, and the process must be restarted.
    */
   INSTALLATION: -914,
   /**

@@ -21,6 +21,7 @@ import { instantOf, problemOfDialect, translate } from './cron-dialects.js'
 import { memoize } from './memoize.js'
 import { DAY_MS, TimeZone, checkNotAbbreviated } from './time-zone.js'
 import { dateOf } from '../common/date.js'
+import { checkDescriptors } from '../../app/api/loading.js'
 
 const SECOND_MS = 1000
 /** Enough to list every value of every field but the year. */
@@ -194,8 +195,10 @@ function dateIn(text: string, timezone: string): number | undefined {
 
 /** `require` is used because a dynamic import does not work in a CommonJS file under Jest. */
 function loadCroner(): typeof Croner {
+  if (croner !== undefined) return croner
+  checkDescriptors()
   try {
-    return (croner ??= createRequire(import.meta.url)('croner') as typeof Croner)
+    return (croner = createRequire(import.meta.url)('croner') as typeof Croner)
   } catch (cause) {
     const message =
       'a schedule needs the package croner, which cannot be loaded. A bundler must leave vivarium out (mark it as external)'

@@ -12,7 +12,8 @@ import { toNamespacedPath } from 'node:path'
 import type Database from 'better-sqlite3'
 import { codeOf, isError, reasonOf } from '../../core/base/kind.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
-import { ignore } from '../logging/ignored-errors.js'
+import { HOST_FAULTS, ignore, isOneOf } from '../logging/ignored-errors.js'
+import { checkDescriptors } from '../platform/loading.js'
 import { PERMISSIONS_ADVICE } from './file-access.js'
 
 type Sqlite = typeof Database
@@ -54,8 +55,9 @@ let loaded: Sqlite | undefined
  * @throws ZooKeeperError INSTALLATION if no fitting version is installed.
  */
 export function sqlite(): Sqlite {
-  loaded ??= chooseSqlite(process.versions, INSTALLED)
-  return loaded
+  if (loaded !== undefined) return loaded
+  checkDescriptors()
+  return (loaded = chooseSqlite(process.versions, INSTALLED))
 }
 
 /** Opens a connection to a database file. */
@@ -70,6 +72,7 @@ export function chooseSqlite(versions: Versions, packages: Packages): Sqlite {
   try {
     return packages.load13()
   } catch (error) {
+    if (isOneOf(error, HOST_FAULTS)) throw error
     const fallback = fallbackTo12(versions, packages)
     if (fallback !== undefined) return fallback
     const advice = isMissing(error)
@@ -87,6 +90,7 @@ function only12(versions: Versions, packages: Packages): Sqlite {
   try {
     return packages.load12()
   } catch (error) {
+    if (isOneOf(error, HOST_FAULTS)) throw error
     const advice = isMissing(error)
       ? `A package manager drops it if its install script fails; that script needs GitHub, or python3, make and g++. ${MISSING_ADVICE}`
       : 'Its install script did not run, or ran for another version of Node: allow it, and run npm rebuild better-sqlite3 (docs/reference/installing.md has the steps for pnpm and Yarn)'

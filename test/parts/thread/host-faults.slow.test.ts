@@ -24,7 +24,7 @@ import { dial, listen } from '../../../lib/shell/transport/ipc.js'
 import { errorWith, replace } from '../../fake-process.js'
 import { eventually, temporaryDirectory } from '../../support.js'
 import { HAS_PROC } from '../../../lib/shell/platform/system.js'
-import { onUnix } from '../../systems.js'
+import { onLinux, onUnix } from '../../systems.js'
 
 const test = onUnix.serial
 const idle = (): void => {}
@@ -216,8 +216,7 @@ test('a settings file that could not be read once is still put back after a dele
 })
 
 for (const file of ['boot_id', '/stat']) {
-  test(`a replica does not start without its identity if it cannot read ${file} now`, async (t) => {
-    if (!HAS_PROC) return t.pass()
+  onLinux.serial(`a replica does not start while it cannot read its ${file}`, async (t) => {
     const place = new Directory(t)
     const { readFileSync } = fs
     let isFull = true
