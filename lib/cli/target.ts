@@ -4,8 +4,7 @@
  */
 import { resolve } from 'node:path'
 import { warnIfUnexpanded } from '../app/api/unexpanded-path.js'
-import { assert } from '../core/base/assert.js'
-import { deploymentOf } from '../open/open-options.js'
+import { DEFAULT_DIR } from '../open/open-options.js'
 import { checkVariableNames } from '../open/unknown-variables.js'
 import { Variables } from '../open/variables.js'
 import { flagValue } from './command.js'
@@ -64,15 +63,23 @@ function targetOf(flags: Flags, output: Output): Target {
   if (connect !== undefined) return { connect }
   checkVariableNames(process.env)
   const variables = new Variables(process.env)
-  const deployment = deploymentOf({}, variables)
-  if (deployment.kind === 'client') {
-    output.note(`uses the servers ${deployment.servers} (VIVARIUM_CONNECT)`)
-    return { connect: deployment.servers }
+  // The other variables are not checked, because the program may complete them with options.
+  const servers = variables.connect()
+  if (servers !== undefined) {
+    const other = variables.firstReplicaVariable()
+    if (other !== undefined) {
+      throw usageFailure(
+        `VIVARIUM_CONNECT names servers, but ${other} is for a replica. Leave out one of them, or pass --connect or --dir`,
+      )
+    }
+    output.note(`uses the servers ${servers} (VIVARIUM_CONNECT)`)
+    return { connect: servers }
   }
-  assert(deployment.kind === 'replica', 'only options choose a session or a thread')
-  warnIfUnexpanded(deployment.options.dir)
-  const found = resolve(deployment.options.dir)
-  const source = variables.dir() === undefined ? 'the default' : 'VIVARIUM_DIR'
-  output.note(`uses the directory ${found} (${source})`)
+  const named = variables.dir()
+  if (named !== undefined) warnIfUnexpanded(named)
+  const found = resolve(named ?? DEFAULT_DIR)
+  output.note(
+    `uses the directory ${found} (${named === undefined ? 'the default' : 'VIVARIUM_DIR'})`,
+  )
   return { dir: found }
 }

@@ -69,6 +69,8 @@ test('a command changes the data that `open` would use, and a flag wins', async 
   const rows: [env: Record<string, string>, flags: string[], kept: boolean[], stderr: RegExp][] = [
     [{}, [], [false, true, true], /data \(the default\)/],
     [{ VIVARIUM_DIR: named }, [], [true, false, true], /named \(VIVARIUM_DIR\)/],
+    // The program may pass the `peers` that belong to this id.
+    [{ VIVARIUM_DIR: named, VIVARIUM_ID: '1' }, [], [true, false, true], /\(VIVARIUM_DIR\)/],
     [{ VIVARIUM_CONNECT: connect }, [], [true, true, false], /app \(VIVARIUM_CONNECT\)/],
     [{ VIVARIUM_DIR: named }, ['--connect', connect], [true, true, false], /^$/],
     [{ VIVARIUM_CONNECT: connect }, ['--dir', named], [true, false, true], /^$/],
