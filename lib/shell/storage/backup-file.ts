@@ -204,7 +204,7 @@ export class BackupWriter {
 
 /**
  * @throws StorageError if the backup cannot be written, or would replace a file that is not a
- *   backup of the same ensemble.
+ *   backup of the same ensemble, or has newer data.
  */
 export function writeBackupSync(path: string, parts: Iterable<BackupPart>): WrittenBackup {
   const temporary = temporaryNameOf(path)
@@ -223,6 +223,7 @@ export function writeBackupSync(path: string, parts: Iterable<BackupPart>): Writ
         bytes += frame.length
         if (part.kind === 'end') end = part.end
       }
+      checkNotNewer(path, end)
       fsyncSync(file)
     } finally {
       closeSync(file)
@@ -252,25 +253,35 @@ function checkReplaceable(path: string): void {
 
 /** Throws if `path` has a backup of another ensemble, which may be the only copy of its data. */
 function checkSameEnsemble(path: string, { clusterId }: BackupOrigin): void {
-  const found = clusterIdIn(path)
+  const part = partIn(path, 'about')
+  const found = part?.kind === 'about' ? part.origin.clusterId : undefined
   if (found === undefined || found === clusterId) return
   throw new StorageError(
     'STORAGE',
-    `${path} is a backup of the ensemble ${found}, but this is the ensemble ${clusterId}; move that file aside, or choose another path for the backup`,
+    `${path} is a backup of the ensemble ${found}, but this is the ensemble ${clusterId} (a restore or recovery makes a new one); move that file aside, or choose another path for the backup`,
   )
 }
 
-/** Reads only the header of a backup. Returns `undefined` if there is none, or it is damaged. */
-function clusterIdIn(path: string): string | undefined {
+/** The files of a stopped replica may lack writes that only the backup at `path` still has. */
+function checkNotNewer(path: string, { zxid }: BackupEnd): void {
+  const part = partIn(path, 'end')
+  if (part?.kind !== 'end' || part.end.zxid <= zxid) return
+  throw new StorageError(
+    'STORAGE',
+    `${path} has newer data (zxid 0x${part.end.zxid.toString(16)}) than this backup would have (0x${zxid.toString(16)}); choose another path for the backup`,
+  )
+}
+
+/** Reads a backup up to one part. Returns `undefined` if there is no backup, or it is damaged. */
+function partIn(path: string, kind: 'about' | 'end'): BackupPart | undefined {
   if (statSync(path, { throwIfNoEntry: false }) === undefined) return undefined
   try {
-    const [first] = framesIn(path)
-    const part = decodePart('about', first!.bytes)
-    return part.kind === 'about' ? part.origin.clusterId : undefined
+    for (const { header, bytes } of framesIn(path))
+      if (header.kind === kind) return decodePart(kind, bytes)
   } catch (error) {
-    ignore(error, 'read the header of a backup that is replaced', 'DAMAGED')
-    return undefined
+    ignore(error, 'read a backup that is replaced', 'DAMAGED')
   }
+  return undefined
 }
 
 function isBackup(path: string): boolean {

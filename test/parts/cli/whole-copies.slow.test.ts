@@ -1,5 +1,5 @@
 // A backup, an export or an import is whole and current, or it fails and destroys nothing.
-import { readFileSync, readdirSync } from 'node:fs'
+import { cpSync, readFileSync, readdirSync } from 'node:fs'
 import { join as pathOf } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import test from 'ava'
@@ -92,6 +92,22 @@ test.serial('a backup replaces only a backup of the same ensemble', async (t) =>
     await t.throwsAsync(backup(other.dir, file), { code: 'STORAGE', message: /of the ensemble/ })
     t.deepEqual([readFileSync(file), readdirSync(folder)], [bytes, ['nightly']])
   }
+})
+
+test.serial('the files of a stopped replica do not replace a newer backup', async (t) => {
+  const { shared, dir } = await start(t)
+  const [stale, folder] = [temporaryDirectory(t), temporaryDirectory(t)]
+  const file = pathOf(folder, 'nightly')
+  await shared.close()
+  cpSync(dir, stale, { recursive: true })
+  for (const _ of ['first', 'repeated']) await backup(stale, file)
+  const zk = await join({ dir })
+  await zk.create('/order', 'paid')
+  await zk.close()
+  await backup(dir, file)
+  const bytes = readFileSync(file)
+  await t.throwsAsync(backup(stale, file), { code: 'STORAGE', message: /has newer data/ })
+  t.deepEqual([readFileSync(file), readdirSync(folder)], [bytes, ['nightly']])
 })
 
 test.serial('a running member is copied only while it can sync with a leader', async (t) => {

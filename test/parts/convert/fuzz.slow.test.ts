@@ -1,5 +1,5 @@
 // Changed files of ZooKeeper give a backup that can be restored, or a short error with a code.
-import { writeFileSync } from 'node:fs'
+import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import test from 'ava'
@@ -40,6 +40,7 @@ test('changed snapshots and logs give a valid backup or a coded error', async (t
     const [first, second] = random.pick(kinds)()
     writeFileSync(join(dir, 'snapshot.20'), first)
     writeFileSync(join(dir, 'log.21'), second)
+    rmSync(join(dir, 'backup'), { force: true })
     try {
       await checkBackup(convert({ dir }, join(dir, 'backup'), () => undefined).path)
       outcomes.add('converted')
