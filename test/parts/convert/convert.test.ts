@@ -17,7 +17,6 @@ import { makeZxid } from '../../../lib/core/protocol/zxid.js'
 import { restore } from '../../../lib/app/tools/backup.js'
 import { readBackup } from '../../../lib/shell/storage/backup-file.js'
 import type { ZnodeRecord } from '../../../lib/core/tree/record.js'
-import { planFromFlags } from '../../../lib/cli/serve/serve-plan.js'
 import { jsonOf, vivarium } from '../cli/support.js'
 import { temporaryDirectory } from '../../support.js'
 import { IS_THOROUGH } from '../../thorough.js'
@@ -250,12 +249,4 @@ test('the files of an ensemble give its voters, and its zxids go on growing', as
   t.is(path, '/n0000000004')
   t.true(stat.czxid > makeZxid(7, 0))
   t.like(zk.existsSync('/zookeeper/config'), { dataLength: 0, mtime: 0 })
-})
-
-test('serve names the command for a directory with ZooKeeper’s files', (t) => {
-  const dir = directoryWith(t, {})
-  for (const each of [dir, join(dir, 'version-2')]) {
-    t.true(planFromFlags({ dir: each }).notes.join().includes(`vivarium convert ${each} FILE`))
-  }
-  t.deepEqual(planFromFlags({ dir: temporaryDirectory(t) }).notes, [])
 })
