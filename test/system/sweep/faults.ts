@@ -155,6 +155,8 @@ const HIDDEN_CAUSES: Readonly<Record<string, RegExp>> = {
 export function namesCause(message: string, fault: Fault): boolean {
   if (message.includes('rejects with undefined')) return false
   if (message.includes(errnoNameOf(fault))) return true
+  // SQLite reports no error of the checkpoint at its close.
+  if (message.includes('its disk is full or has failed')) return true
   // The second fault may strike any call.
   if (nextOf(fault) !== 0 && /EIO|SQLITE_|the directory does not exist/.test(message)) return true
   // The library can find out by itself that descriptors are still lacking.

@@ -106,8 +106,13 @@ export const PHASES = {
       trial.loseDirectory()
     },
     during: (trial) => trial.mayReject(trial.restore()),
-    // A restore that has failed must not be in the way of the next one.
-    after: async (trial) => trial.hasRejected && (await trial.restore()),
+    // A restore that has failed is either complete, or not in the way of the next one.
+    async after(trial) {
+      if (!trial.hasRejected) return
+      await trial.restore().catch((error: Error) => {
+        if (!trial.hasTwoFaults || !error.message.includes('NOT_EMPTY')) throw error
+      })
+    },
     makes: /^read state.backup/,
   },
   /** If `close` resolves, the archive alone must have every write. */

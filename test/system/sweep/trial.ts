@@ -143,6 +143,10 @@ export class Trial {
     }
   }
 
+  get hasTwoFaults(): boolean {
+    return this.lane.calls.filter((call) => call.startsWith('!')).length > 1
+  }
+
   hasCalled(pattern: RegExp): boolean {
     return this.lane.calls.some((call) => pattern.test(call))
   }
