@@ -87,6 +87,10 @@ const HARMLESS = [
   'app/api/abort.js callbacksBySignal',
   // A warning about a credential may come once from each copy.
   'app/api/warning.js remembered',
+  // Each copy has its own prefix for these numbers.
+  'app/session/lifecycle/program-calls.js lastNumber',
+  // Each copy sets the exit code for its own sessions.
+  'app/session/unhandled-failure.js failure',
   // Buffers.
   'app/api/request-body.js slabs',
   'core/tree/digest.js block',

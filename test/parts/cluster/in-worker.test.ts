@@ -216,7 +216,7 @@ test.serial(
       [0, 5800, 5800, 5800, 4800],
     )
     const jobs = Array.from({ length: 21 }, (_, index) => String(index).padEnd(301))
-    const short = jobs.map((name) => name.slice(0, 300))
+    const short = jobs.map((name) => `${name.slice(0, 300)}…`)
     heartbeat.beginShutdown(() => ({ requests: 3, jobs }))
     t.deepEqual(fake.heartbeats.at(-1)?.running, {
       requests: 3,

@@ -14,7 +14,7 @@ test('a damaged or newer ensemble.json is refused with its content or its format
   const texts = wrong.map((change) => JSON.stringify({ ...good, ...change }))
   for (const text of [...texts, 'null', '7', 'x'.repeat(101)]) {
     writeFileSync(path, text)
-    const message = `${path} is damaged: expected the ensemble's settings as JSON, found: ${text.slice(0, 100)}`
+    const message = `${path} is damaged: expected the ensemble's settings as JSON, found: ${text.replace(/(?<=^.{100}).+/, '…')}`
     t.throws(() => file.sizeOf(dir), { code: 'DAMAGED', message })
     t.deepEqual(file.incompleteIn(dir), [])
   }

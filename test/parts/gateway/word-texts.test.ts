@@ -67,6 +67,7 @@ function report(status: object = {}, isServing = true, isReadOnly = false): Gate
       ...status,
     }),
     metrics: () => ({ databaseBytes: 100, logBytes: 20, 'fsync.p99Ms': 3 }),
+    publicAmong: (paths: Iterable<string>) => [...paths],
     all: () => [
       { id: 27, timeoutMs: 5000, ephemerals: new Set() },
       { id: 26, timeoutMs: 4000, ephemerals: new Set(['/e', '/f']) },

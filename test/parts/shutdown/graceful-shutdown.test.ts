@@ -263,7 +263,7 @@ test.serial('a shutdown reports broken output, and at most 100 errors', (t) => {
   ])
 })
 
-test.serial('the exit waits for last saves, during which errors do not count', async (t) => {
+test.serial('the exit waits for last saves, and only their own errors count', async (t) => {
   const fake = new FakeProcess(t)
   replicasToSave()
     .add({ saveBeforeExit: () => after(9000) })
@@ -271,7 +271,7 @@ test.serial('the exit waits for last saves, during which errors do not count', a
   gracefulShutdown(sessionWith())()
   setTimeout(() => fake.emit('uncaughtException', 1), 1)
   t.is(await fake.msUntil(() => fake.exits.length), 9000)
-  t.deepEqual([fake.exits, fake.warnings], [[undefined], []])
+  t.deepEqual([fake.exits, fake.warnings], [[1], failed])
 })
 
 test.serial('the exit waits up to half a second for queued output', async (t) => {

@@ -146,6 +146,7 @@ export function status(random: Random): ReplicaStatus {
     clusterId: name(random),
     waitingFor: bool(random) ? undefined : 'replica 2',
     isSettled: bool(random) ? bool(random) : undefined,
+    otherEnsembleAt: bool(random) ? 'tcp://other:1' : undefined,
     electionTimeoutMs: bool(random) ? 1500 : undefined,
     spansMachines: bool(random) || undefined,
     epochEnds: bool(random) ? undefined : [count(random)],

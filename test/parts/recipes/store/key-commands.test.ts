@@ -18,11 +18,12 @@ test('each command keeps its stored format', async (t) => {
     store.delete('a', { ifVersion: 'v' }),
     store.clear(),
     store.clear(),
-    store.update('f', () => 4),
+    new Store(zk, '/u').update('f', () => 4),
   ])
   await Promise.all([limiter.consume('a', 2), limiter.refund('a'), limiter.reset('a')])
   const expected = {
-    '/s': '[["set",["a","b"],[1,2],0,0,0],["set","c","true",50,7,null],["add","d",3,60,-7],["add","e",1,0,-9007199254740991],["touch","a",70],["delete","a","v"],["clear",["",""],[null,null]],["replace","f",4,0,0,null]]',
+    '/s': '[["set",["a","b"],[1,2],0,0,0],["set","c","true",50,7,null],["add","d",3,60,-7],["add","e",1,0,-9007199254740991],["touch","a",70],["delete","a","v"],["clear",["",""],[null,null]]]',
+    '/u': '[["replace","f",4,0,0,null]]',
     '/l': '[["take","a",2,5,900,2],["refund","a",1],["delete","a",0]]',
   }
   for (const [path, text] of Object.entries(expected)) {
