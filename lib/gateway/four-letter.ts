@@ -1,7 +1,7 @@
 /**
  * Answers to the four-letter words. The text has ZooKeeper's format, because scripts and monitors
  * parse it. Values that exist only in a Java server are omitted. A word comes without a login, so
- * its answer has only the paths that everybody may read.
+ * its answer has only the paths that a client may read without one.
  */
 import { arch, homedir, hostname, release, tmpdir, totalmem, type, userInfo } from 'node:os'
 import { connectionsText, addressText } from './connection-text.js'
@@ -148,7 +148,7 @@ function workingDirectory(): string {
 function dumpText(gateway: GatewayReport): string {
   const sessions = [...gateway.sessions.all()].sort((left, right) => left.id - right.id)
   const owners = sessions
-    .map(({ id, ephemerals }) => ({ id, paths: gateway.sessions.publicAmong(ephemerals) }))
+    .map(({ id, ephemerals }) => ({ id, paths: publicAmong(gateway, ephemerals) }))
     .filter(({ paths }) => paths.length > 0)
   const lines = [
     'SessionTracker dump:',
@@ -212,9 +212,13 @@ function watchers(
     .connections()
     .map((connection) => ({
       connection,
-      paths: gateway.sessions.publicAmong(connection.watchedPaths()),
+      paths: publicAmong(gateway, connection.watchedPaths()),
     }))
     .filter(({ paths }) => paths.length > 0)
+}
+
+function publicAmong({ options, sessions }: GatewayReport, paths: Iterable<string>): string[] {
+  return options.requiredAuth.size > 0 ? [] : sessions.publicAmong(paths)
 }
 
 function hexadecimal(id: number): string {

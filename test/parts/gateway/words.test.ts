@@ -107,6 +107,17 @@ test('dump lists sessions and ephemerals, and wchs, wchc and wchp list watches',
   t.is(await say(port, 'wchp'), `/e\n\t${id}\n/\n\t${id}\n\n`)
 })
 
+test('with a required login, no word shows a path', async (t) => {
+  const login = { requiredAuth: ['digest'], saslUsers: { shop: 'pw' } }
+  const { port } = await served(t, { ...ALL, ...login })
+  const raw = await client(t, port)
+  await raw.ask({ kind: 'auth', type: 0, scheme: 'digest', auth: Buffer.from('shop:pw') })
+  await raw.ask({ kind: 'create', path: '/private', data: undefined, acl: OPEN, flags: 1 })
+  await raw.ask({ kind: 'getData', path: '/private', watch: true })
+  t.is(await say(port, 'wchs'), '1 connections watching 1 paths\nTotal watches:1\n')
+  for (const word of WORDS) t.notRegex(await say(port, word), /\/private\n/, word)
+})
+
 test('mntr, conf, envi, dirs and hash are lists of names and values', async (t) => {
   const { port, zk, gateway } = await served(t, { ...ALL, tickTime: 1000 })
   await client(t, port)
