@@ -17,9 +17,9 @@ const OTHERS_WRITE = 0o002
 const GROUP_OR_OTHERS_ENTER = 0o011
 /** Linux gives the PID namespace of the machine itself this constant number. */
 const MACHINE_PIDS = 'pid:[4026531836]'
-/** The files that hold data, or give access to it. The directory may have files of the user too. */
+/** The files that hold data, or control access to it. The user may have files there too. */
 const OWN_FILE =
-  /^(\d+\.(db|lock).*|rescued-.*\.backup|(ensemble|vivarium-instance)\.json|console\.token)$/
+  /^(\d+\.(db|lock|zxid).*|(archiving-.*|exchange|upgrade|wanted)\.lock|rescued-.*\.backup|(ensemble|restored|vivarium-instance)\.json|console\.token)$/
 
 /**
  * Refuses a directory in which other users could delete and replace files. A world-writable one is

@@ -188,7 +188,7 @@ test('the files of a copy are closed to other users, and so are those of an arch
   const [dir, archive] = [made(0o755, 0, base, 'data'), made(0o755, 0, base, 'archive')]
   await (await joinWith({ dir }, {})).close()
   writeFileSync(join(dir, 'notes.txt'), '')
-  for (const name of ['1.db', 'notes.txt']) chmodSync(join(dir, name), 0o644)
+  for (const name of readdirSync(dir)) chmodSync(join(dir, name), 0o666)
   const wrapper = ['sh', '-c', 'umask 0 && exec "$0" "$@"']
   const remote = await Remote.join(t, { dir, archive }, { wrapper })
   await eventually('it has saved', () => readdirSync(dir).includes('archiving-report.json'))
