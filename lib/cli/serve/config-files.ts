@@ -1,14 +1,12 @@
 /**
  * Reads the small files that configure `vivarium serve`: settings, secrets, tokens and passwords.
- * It tolerates what editors add, such as a byte order mark or a final line break. The `notes` in
- * its results are warnings for the user.
+ * It tolerates what editors add, such as a byte order mark or a final line break.
  */
-import { closeSync, openSync, readSync, statSync } from 'node:fs'
+import { closeSync, openSync, readSync } from 'node:fs'
 import { NOT_UTF8, decodeUserText } from '../../app/api/user-text.js'
 import { normalizeSecret } from '../../app/join/secret.js'
 import { reasonOf } from '../../core/base/kind.js'
 import { failureOf, usageFailure } from '../failure.js'
-import { HAS_FILE_MODES } from '../../shell/platform/system.js'
 import { parseLoginFile } from './login-file.js'
 import { isPublicFile } from './public-file.js'
 
@@ -25,16 +23,14 @@ export function readText(path: string): string {
 export function readSecret(path: string | undefined): Uint8Array | undefined {
   if (path === undefined) return undefined
   const bytes = readBytes(path)
-  if (isPublicFile(path))
-    throw usageFailure(
-      `every user of this machine can read the secret in ${path}: run chmod o-r on it`,
-    )
+  checkNotPublic(path, 'the secret')
   return normalizeSecret(`the secret in ${path}`, bytes)
 }
 
 /** Reads the token from a file, without the blanks and line breaks around it. */
 export function readToken(path: string): string {
   const token = readText(path).trim()
+  checkNotPublic(path, 'the token')
   if (token === '') throw usageFailure(`the token in ${path} is empty`)
   if (/^[\x20-\x7e]+$/.test(token)) return token
   throw usageFailure(`the token in ${path} must be one line of ASCII characters`)
@@ -44,23 +40,22 @@ export function readToken(path: string): string {
 export function readLogins(
   path: string | undefined,
   section: string,
-): {
-  readonly users: Readonly<Record<string, string>> | undefined
-  readonly notes: readonly string[]
-} {
-  if (path === undefined) return { users: undefined, notes: [] }
+): Readonly<Record<string, string>> | undefined {
+  if (path === undefined) return undefined
   const text = readText(path)
+  checkNotPublic(path, 'the passwords')
   try {
-    return { users: parseLoginFile(text, section), notes: notesOnAccess(path) }
+    return parseLoginFile(text, section)
   } catch (error) {
     throw usageFailure(`${path}: ${failureOf(error).message}`)
   }
 }
 
-/** Returns a warning if the file's mode gives its group or others any access. */
-export function notesOnAccess(path: string): string[] {
-  const isOpen = HAS_FILE_MODES && (statSync(path).mode & 0o077) !== 0
-  return isOpen ? [`${path} can be read by other users`] : []
+function checkNotPublic(path: string, content: string): void {
+  if (!isPublicFile(path)) return
+  throw usageFailure(
+    `every user of this machine can read ${content} in ${path}: run chmod o-r on it`,
+  )
 }
 
 /**

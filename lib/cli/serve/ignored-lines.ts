@@ -33,6 +33,7 @@ const SUPPORTED: readonly string[] = [
   'quorumListenOnAllIPs',
   'dynamicConfigFile',
   'peerType',
+  'reconfigEnabled',
   'vivarium.electionTimeout',
   'vivarium.loginFile',
   'vivarium.secretFile',

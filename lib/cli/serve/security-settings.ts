@@ -96,11 +96,6 @@ const RULES: readonly Rule[] = [
     why: 'the passwords of SASL are those in vivarium.loginFile',
   },
   { keys: /^audit\.enable$/i, why: 'there is no audit log' },
-  {
-    keys: /^reconfigEnabled$/i,
-    accepted: /^true$/i,
-    why: 'the superuser may always change the members',
-  },
   { keys: /^ensembleAuthName$/i, why: 'ensembles have no names here' },
 ]
 

@@ -14,7 +14,7 @@ import type { ListedServer } from '../../core/protocol/voter-list.js'
 import type { JoinInternals } from '../../app/join/join.js'
 import type { JoinOptions } from '../../app/join/join-options.js'
 import type { AdminPlan } from './admin-server.js'
-import { notesOnAccess, readLogins, readSecret, readText, readToken } from './config-files.js'
+import { readLogins, readSecret, readText, readToken } from './config-files.js'
 import { parseInteger } from '../command.js'
 import { Failure, failureOf, usageFailure } from '../failure.js'
 import { parseDuration } from '../times.js'
@@ -77,9 +77,9 @@ export interface ServeFlags extends TlsFlags {
 export function planFromFlags(flags: ServeFlags & { readonly dir: string }): ServePlan {
   const secrets = secretsOf(flags)
   const { servers, ...members } = membersFromFlags(flags)
-  const logins = readLogins(flags['login-file'], 'Server')
+  const saslUsers = readLogins(flags['login-file'], 'Server')
   const tls = clientTls(flags)
-  const administration = adminOf(flags)
+  const admin = adminOf(flags)
   return {
     join: {
       dir: flags.dir,
@@ -92,7 +92,7 @@ export function planFromFlags(flags: ServeFlags & { readonly dir: string }): Ser
     },
     gateway: {
       port: 2181,
-      saslUsers: logins.users,
+      saslUsers,
       ...gatewayFlags(flags),
       ...(tls === undefined ? {} : { tls }),
     },
@@ -100,8 +100,8 @@ export function planFromFlags(flags: ServeFlags & { readonly dir: string }): Ser
       bounds: { containerIntervalMs: CONTAINER_INTERVAL_MS },
       servers,
     },
-    admin: administration.admin,
-    notes: [...logins.notes, ...administration.notes],
+    admin,
+    notes: [],
   }
 }
 
@@ -145,10 +145,10 @@ function planOf(config: ZooCfg, flags: ServeFlags): ServePlan {
   if (loginFile === undefined && config.loginLine !== undefined) {
     throw usageFailure(`${config.loginLine}: vivarium.loginFile must name the file of passwords`)
   }
-  const logins = readLogins(loginFile, config.loginSection)
-  const administration = adminOf(flags)
+  const saslUsers = readLogins(loginFile, config.loginSection)
+  const admin = adminOf(flags)
   const { gateway, secureGateway } = withTls(
-    { ...gatewayOf(config, own, flags), saslUsers: logins.users, ...gatewayFlags(flags) },
+    { ...gatewayOf(config, own, flags), saslUsers, ...gatewayFlags(flags) },
     config,
     own,
     { tls: tls.clients, host: flags['client-address'] },
@@ -173,11 +173,9 @@ function planOf(config: ZooCfg, flags: ServeFlags): ServePlan {
       bounds: { containerIntervalMs: config.containerIntervalMs ?? CONTAINER_INTERVAL_MS },
       servers,
     },
-    admin: administration.admin,
+    admin,
     notes: [
       ...config.warnings,
-      ...logins.notes,
-      ...administration.notes,
       ...notesOn(config, gateway),
       ...(isOnOneAddress ? ['quorumListenOnAllIPs: an observer listens where voters dial it'] : []),
     ],
@@ -385,21 +383,18 @@ function electionTimeoutOf({ 'election-timeout': text }: ServeFlags): number | u
   return parseDuration('--election-timeout', text, ELECTION_TIMEOUT_MS_MIN, bounds)
 }
 
-function adminOf(flags: ServeFlags): Pick<ServePlan, 'admin' | 'notes'> {
+function adminOf(flags: ServeFlags): ServePlan['admin'] {
   const { 'admin-port': port, 'admin-address': host = '127.0.0.1' } = flags
   if (port === undefined) {
     const names = ['admin-address', 'admin-token-file', 'admin-write'] as const
     const given = names.find((name) => flags[name] !== undefined)
     if (given !== undefined) throw usageFailure(`--${given} needs --admin-port`)
-    return { admin: undefined, notes: [] }
+    return undefined
   }
   const tokenFile = flags['admin-token-file']
   const token = tokenFile === undefined ? undefined : readToken(tokenFile)
   const write = flags['admin-write']
-  return {
-    admin: { port: portOf('--admin-port', port), host, token, write },
-    notes: tokenFile === undefined ? [] : notesOnAccess(tokenFile),
-  }
+  return { port: portOf('--admin-port', port), host, token, write }
 }
 
 /** Parses the session timeouts, `MAX` or `MIN-MAX`. */

@@ -121,6 +121,8 @@ export function parseZooCfg(
     throw usageFailure('clientPortAddress is set but clientPort is not set')
   }
   const { flags = new Set<string>() } = fallbacks
+  const superDigest = settings.text('DigestAuthenticationProvider.superDigest')
+  checkReconfig(settings, superDigest !== undefined || flags.has('super-digest'))
   const circumstances = { settings, servers: servers.length, flags }
   const tls = tlsSettingsOf(settings, (key) => portOf(settings, key), readFile)
   return {
@@ -133,7 +135,7 @@ export function parseZooCfg(
     frameBytesMax: settings.integer('jute.maxbuffer', 64),
     containerIntervalMs: settings.integer('znode.container.checkIntervalMs', 1),
     fourLetterWords: listOf(settings.text('4lw.commands.whitelist')),
-    superDigest: settings.text('DigestAuthenticationProvider.superDigest'),
+    superDigest,
     enforceQuota: settings.text('enforceQuota') === undefined || settings.flag('enforceQuota'),
     readOnly: settings.flag('readonlymode.enabled'),
     ...authOf(settings, properties, fallbacks),
@@ -248,6 +250,13 @@ function checkLimits(settings: Settings, servers: readonly ServerLine[]): void {
   }
   const algorithm = settings.integer('electionAlg', 0)
   if (algorithm !== undefined && algorithm !== 3) throw usageFailure('electionAlg can only be 3')
+}
+
+/** Only the superuser may use `reconfig` or allow it, so without one it is off already. */
+function checkReconfig(settings: Settings, hasSuperuser: boolean): void {
+  const key = 'reconfigEnabled'
+  if (settings.text(key) === undefined || settings.flag(key) || !hasSuperuser) return
+  throw settings.failure(key, 'the superuser may always change the members')
 }
 
 /** Refuses the lines that make a quorum anything other than a majority of the voters. */

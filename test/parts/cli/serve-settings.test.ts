@@ -142,6 +142,12 @@ test('a zoo.cfg gives a member its addresses, and what contradicts it is named',
   t.deepEqual(plan('peerType=observer', { id: '3', 'client-port': '3' }).notes, [local])
   t.throws(() => plan('peerType=observer', { id: '1' }), { message: /role is participant/ })
   t.throws(() => plan('peerType=participant', { id: '3' }), { message: /role is observer/ })
+  const [fixed, one] = ['reconfigEnabled=false', { id: '1' }]
+  const superuser = { message: /reconfigEnabled=false: the superuser/ }
+  t.deepEqual(plan(fixed, one).notes, [local])
+  t.throws(() => plan(fixed, { ...one, 'super-digest': 's' }), superuser)
+  t.throws(() => plan(`${fixed}\nDigestAuthenticationProvider.superDigest=s`, one), superuser)
+  t.notThrows(() => plan('reconfigEnabled=true', { ...one, 'super-digest': 's' }))
   const words = plan('4lw.commands.whitelist=ruok,what', { id: '1' })
   t.deepEqual(
     [words.gateway.whitelist, words.notes],
@@ -274,7 +280,6 @@ test('a security setting is accepted only with a value that holds here', (t) => 
       'the passwords of SASL are those in vivarium.loginFile',
     ],
     ['audit.enable', 'false', 'true', 'there is no audit log'],
-    ['reconfigEnabled', 'true', 'false', 'the superuser may always change the members'],
     ['ensembleAuthName', 'false', 'falser unfalse', 'ensembles have no names here'],
   ] as const
   for (const [keys, accepted, refused, why] of rows) {

@@ -75,10 +75,9 @@ test('with --admin-port, health and metrics are served on that port', async (t) 
 
 test('the console can require a token from a file, and can be allowed to write', async (t) => {
   const file = join(temporaryDirectory(t), 'token')
-  writeFileSync(file, '\ufeff open sesame \r\n', { mode: 0o644 })
+  writeFileSync(file, '\ufeff open sesame \r\n')
   const options = ['--admin-port', '0', '--admin-token-file', file, '--admin-write']
   const { child, address } = await serve(t, ['--dir', temporaryDirectory(t), ...options])
-  t.true(child.stderr.includes(`${file} can be read by other users`))
   const url = /http:[^\s"]+/.exec(child.stderr)?.[0] ?? ''
   const create = async (token: string): Promise<number> => {
     const headers = { authorization: `Bearer ${token}`, 'x-vivarium-write': '1' }
