@@ -280,23 +280,25 @@ export class ReplicaArchive {
       const localVoters =
         this.#served?.voters.filter((id) => exists(join(this.#dir.path, `${id}.db`))) ?? []
       this.#willSave?.release()
-      const others = readdirSync(this.#dir.path).filter((name) => WILL_SAVE.test(name))
       if (localVoters.length === 0) return log.debug('no last save: this directory has no voter')
-      if (others.some((name) => isLocked(join(this.#dir.path, name))))
-        return log.debug('leaves the last save to another process of this directory')
-      log.debug('begins the last save')
       const env = this.#envUntil(controller.signal)
-      await this.#inFolder((file) => this.#saveFiles(env, file, localVoters))
+      // SQLite reports a failed lock call (ENOLCK) like the lock of another process. So that answer
+      // counts only the second time, each time after this process has locked a folder.
+      let isSaved = false
+      for (let attempt = 0; attempt < 2 && !isSaved; attempt++)
+        await this.#inFolder(async (file) => {
+          isSaved = await this.#saveIfLast(env, file, localVoters)
+        })
+      if (!isSaved) log.debug('leaves the last save to another process of this directory')
     } catch (error) {
       log.debug('no last save: %s', errorName(error))
-      // `SLOT_TAKEN` means that another process still runs or has started meanwhile. That process
-      // will save later.
-      if (codeOf(error) === 'SLOT_TAKEN') return
       throw new ZooKeeperError(
         codeOf(error) === 'FOREIGN_CLUSTER' ? 'FOREIGN_CLUSTER' : 'STORAGE',
         `this voter ends without a last save to its archive, so keep ${this.#dir.path}: ${reasonOf(error)}`,
       )
     } finally {
+      // Otherwise the other processes would leave the last save to this one.
+      this.#willSave?.release()
       systemClock.clearTimer(timer)
       this.#closeArchive()
       await Promise.all([this.#ownership.written, this.#publication.written])
@@ -306,6 +308,20 @@ export class ReplicaArchive {
 
   #closeArchive(): void {
     if (this.#archive instanceof DirectoryArchive) this.#archive.close()
+  }
+
+  /** Resolves with false if another process still runs or has started, and so will save later. */
+  async #saveIfLast(env: TransferEnv, file: string, voters: readonly number[]): Promise<boolean> {
+    const others = readdirSync(this.#dir.path).filter((name) => WILL_SAVE.test(name))
+    if (others.some((name) => isLocked(join(this.#dir.path, name)))) return false
+    log.debug('begins the last save')
+    try {
+      await this.#saveFiles(env, file, voters)
+      return true
+    } catch (error) {
+      if (codeOf(error) === 'SLOT_TAKEN') return false
+      throw error
+    }
   }
 
   async #saveFiles(env: TransferEnv, file: string, localVoters: readonly number[]): Promise<void> {

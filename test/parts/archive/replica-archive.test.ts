@@ -133,7 +133,7 @@ test.serial('a last save is left to a process that has announced it, or runs', a
     lock.tryAcquire()
     await end()
     lock.release()
-    t.deepEqual([asked, fake.warnings], [name === 'archiving-12.lock' ? [] : [1], []])
+    t.deepEqual([asked, fake.warnings], [name === 'archiving-12.lock' ? [] : [1, 1], []])
   }
 })
 

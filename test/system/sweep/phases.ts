@@ -133,7 +133,7 @@ export const PHASES = {
       trial.loseDirectory()
     },
     during: start,
-    makes: /^read .*backup/,
+    makes: /^read archiving-restore/,
   },
 } satisfies Record<string, Phase>
 
