@@ -614,7 +614,7 @@ export const REAL_ROWS: readonly Row<RealScene>[] = [
       const file = join(dir, `${name}.backup`)
       await backup(replica, file, { onProgress: written })
       await checkBackup(file, { onProgress: checked })
-      await restore(file, join(dir, name), { onProgress: restored })
+      await restore(file, join(dir, name), { afterToken: 'none', onProgress: restored })
     },
   },
   {

@@ -139,11 +139,9 @@ test('invalid or hidden data of a recipe leaves out only what it would have told
     '/p/permit-0000000002!': '',
   })
   await zk.setACL('/p/permit-0000000001', HIDDEN)
-  t.like(await recipeAt('/p'), {
-    holding: 1,
-    waiting: 1,
-    holders: [{ data: undefined, bytes: undefined }],
-  })
+  const hidden = await recipeAt('/p')
+  t.like(hidden, { holding: 1, waiting: 1 })
+  t.deepEqual(hidden.holders, [])
 })
 
 test('a store is counted at its newest checkpoint above 512 KiB, and is as full as its largest one', async (t) => {

@@ -14,7 +14,7 @@ test('every flag for a duration refuses a number without a unit', async (t) => {
   t.teardown(() => shared.close())
   await shared.store('carts').set('ann', 1)
   const file = join(temporaryDirectory(t), 'file')
-  writeFileSync(file, '')
+  writeFileSync(file, '{"exportFormat":2}\n{"path":"/"}\n{"exportEnd":true}\n')
   const positionals: Record<string, string[]> = {
     start: [file],
     scale: ['1'],
