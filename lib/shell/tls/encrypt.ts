@@ -1,7 +1,7 @@
 /** The client side of TLS: encrypts a socket that this process has opened. */
 import { isIP, type Socket } from 'node:net'
 import { connect, type TLSSocket } from 'node:tls'
-import { isBytes } from '../../core/base/kind.js'
+import { codeOf, isBytes } from '../../core/base/kind.js'
 import type { Credentials } from './credentials.js'
 import { checkName, objectionIn, printable } from './objections.js'
 import { connectWithSecret, mismatchIn } from './shared-key.js'
@@ -9,13 +9,19 @@ import { connectWithSecret, mismatchIn } from './shared-key.js'
 /** The key of a connection comes from certificates, or from the members' secret. */
 export type Encryption = Credentials | 'secret'
 
+/** The other side has another secret, demands certificates, or has no certificate itself. */
+export type Mismatch = 'secret' | 'certificates' | 'no certificate'
+
+/** The alert of a server that has no certificate to show. */
+const NO_CERTIFICATE = /ALERT_HANDSHAKE_FAILURE$/
+
 export interface EncryptEvents {
   /** The other side has proved its identity. It may still refuse this side. */
   opened(socket: TLSSocket): void
   /** One side has refused the certificate of the other. The socket ends next. */
   refused(detail: string): void
-  /** The other side has another secret, or demands certificates. The socket ends next. */
-  mismatched(what: 'secret' | 'certificates'): void
+  /** The other side is configured differently. The socket ends next. */
+  mismatched(what: Mismatch): void
 }
 
 /**
@@ -30,13 +36,16 @@ export function encrypt(
 ): void {
   const secured = secure(socket, host, credentials)
   secured.once('secureConnect', () => events.opened(secured))
-  secured.on('error', (error) => {
+  // Only the first error is reported, because `socket.destroy` emits it here once more.
+  secured.once('error', (error) => {
     const mismatch = isBytes(credentials) ? mismatchIn(error) : undefined
     const objection = objectionIn(error)
     if (mismatch !== undefined) events.mismatched(mismatch)
     else if (objection !== undefined) events.refused(`was refused: ${objection}`)
-    socket.destroy(error)
+    else if (!isBytes(credentials) && NO_CERTIFICATE.test(codeOf(error) ?? ''))
+      events.mismatched('no certificate')
   })
+  secured.on('error', (error) => socket.destroy(error))
   // The other side writes only if it refuses this side. The text is its reason.
   secured.once('data', (chunk: Buffer) => {
     events.refused(`refused this replica: ${printable(chunk.toString('latin1'))}`)

@@ -5,7 +5,7 @@ import { randomBytes } from 'node:crypto'
 import type { Socket } from 'node:net'
 import { assert } from '../../core/base/assert.js'
 import type { Member } from '../../core/protocol/member.js'
-import { encrypt, type Encryption } from '../tls/encrypt.js'
+import { encrypt, type Encryption, type Mismatch } from '../tls/encrypt.js'
 import { finish } from '../tls/finish.js'
 import type { Address } from './address.js'
 import { NONCE_BYTES, encodeHello } from './handshake.js'
@@ -35,8 +35,8 @@ export interface OutboundEvents {
   unexpectedBytes(outbound: Outbound): void
   /** One side has refused the certificate of the other. `ended` follows. */
   refused(detail: string): void
-  /** The peer has another secret, or demands certificates. `ended` follows. */
-  mismatched(what: 'secret' | 'certificates'): void
+  /** The peer is configured differently. `ended` follows. */
+  mismatched(what: Mismatch): void
   /** The peer is linked with another process that has this replica's id. `ended` follows. */
   idInUse(): void
 }
@@ -83,7 +83,8 @@ export class Outbound {
             else events.refused(detail)
           },
           mismatched: (what) => {
-            this.#isEncrypting = false
+            // A peer without a certificate may accept the next kind of TLS.
+            this.#isEncrypting = what === 'no certificate'
             this.#isSecretRefused = what === 'secret'
             if (!this.#isClosed) events.mismatched(what)
           },

@@ -28,8 +28,9 @@ const DESCRIPTOR = {
 /** Starts a member behind a relay that records all bytes, and can hang up on TLS or flip a bit. */
 async function start(t: ExecutionContext, id: number, options: Partial<SocketTransportOptions>) {
   const port = await freePorts(1)
-  const line = { carried: '', breaksTls: false, flipsBit: false }
+  const line = { carried: '', dials: 0, breaksTls: false, flipsBit: false }
   const relay = createServer((near) => {
+    line.dials += 1
     const far = connect(port, '127.0.0.1')
     near.once('data', (first: Buffer) => {
       if (line.breaksTls && first[0] === 0x16) far.destroy()
@@ -123,6 +124,14 @@ test('both sides name a wrong secret, even if only one of them dials', async (t)
   t.deepEqual(new Set([...one.host.refusals, ...two.host.refusals]), new Set(['BAD_PROOF']))
 })
 
+test('a refused dial is counted once', async (t) => {
+  const one = await start(t, 1, { secret })
+  const two = await start(t, 2, { secret: Buffer.from('another secret of the test') })
+  one.dial(two)
+  await eventually('five dials were refused', () => one.transport.refusals >= 5)
+  t.true(one.transport.refusals <= two.line.dials)
+})
+
 test('both sides name a missing secret', async (t) => {
   const [one, two] = [await start(t, 1, { secret }), await start(t, 2, { insecure: true })]
   one.dial(two)
@@ -150,6 +159,7 @@ withOpenssl(
     const [strict, refused] = await pair(false)
     await refused.refuses(/^peer 1 requires TLS with certificates/)
     await refused.refuses(/uses TLS with certificates, but this replica has only a secret/)
+    await strict.refuses(/^peer 2 has no certificate.*allowPlain/)
     t.deepEqual(strict.host.links, [])
     const [one, two] = await pair(true)
     ;(await one.host.linkTo(2)).send(Buffer.from(VALUE))
