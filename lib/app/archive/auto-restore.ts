@@ -98,11 +98,12 @@ function pause(): Promise<void> {
 /**
  * True if the directory has neither a database nor a rescued backup, or has an interrupted
  * automatic restore, which is recognized by its downloaded file. An operator's interrupted restore
- * must be repeated by hand. `N.db.new` is only left by an interrupted first start.
+ * must be repeated by hand. Only the files that start-rule.ts knows count as a database, because
+ * the replica would start empty beside any other, such as `N.db.damaged`.
  */
 export function needsData(dir: string, download: string): boolean {
   const hasData = readdirSync(dir).some(
-    (name) => /^\d+\.db(?!\.new)/.test(name) || RESCUED_BACKUP.test(name),
+    (name) => /^\d+\.db(-wal|\.witness)?$/.test(name) || RESCUED_BACKUP.test(name),
   )
   return incompleteIn(dir).length > 0 ? exists(download) : !hasData
 }

@@ -26,7 +26,7 @@ const FIRST_ROLLOUT =
   'end the old ones first: scale to 0, or deploy once with the strategy Recreate. Otherwise keep them, because they may have the data'
 const FROM_ARCHIVE =
   '. Members with the option `peers` neither start empty beside the data of their archive, nor restore it by themselves. ' +
-  'Only if no member has data, end all, move their directories aside, and pass the newest backup to `vivarium restore`, or give them an empty archive'
+  'Only if no member has data, end all, and move their directories aside. Then pass the newest backup to `vivarium restore`, or give them an empty archive'
 
 /** Returns sentences that continue the warning; '' if there is no advice. */
 export function adviceFor(

@@ -182,12 +182,11 @@ function lostData(found: DirectoryEvidence): Objection | undefined {
     return refuse('lost voters', text, traces)
   }
 
-  // The slot with the lowest id is the one that may vote.
-  const [main] = slots
+  // Of an instance's slots, the one with the lowest id may vote.
+  const main = asked.kind === 'listed' ? slots.find(({ id }) => id === asked.id) : slots[0]
   const isThere = main !== undefined && (main.isHeld || hasDatabase(main))
-  const remains = [...(main?.files ?? []), ...rescued]
-  if (asked.kind === 'shared' || isThere || remains.length === 0) return undefined
-  const message = `${dir} has ${remains.join(', ')}, but this member's database is missing`
+  if (asked.kind === 'shared' || isThere || left.length === 0) return undefined
+  const message = `${dir} has ${left.join(', ')}, but this member's database is missing`
   return { situation: 'lost member', code: undefined, message }
 }
 

@@ -321,8 +321,10 @@ test.serial(
           stop.signal,
         )
       t.is(await fake.msOf(restore({ kind: 'empty' })), 0)
-      for (const other of ['a1.db', '1.db.new', 'a-rescued-1.backup', 'rescued-1.backup~'])
+      for (const other of ['a1.db', 'a-rescued-1.backup', 'rescued-1.backup~'])
         writeFileSync(join(dir, other), '')
+      for (const left of ['.new', '.damaged', '-wal.stale'])
+        writeFileSync(join(dir, `1.db${left}`), '')
       if (name === 'abort') t.true(lock.tryAcquire())
       const restored = restore({ kind: 'wait', waitingFor: 'silence' })
       t.is(await fake.msUntil(() => fake.warnings.length), 3000)

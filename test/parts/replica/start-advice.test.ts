@@ -116,7 +116,7 @@ test('a loss names the files that show it, and a command that fits them', (t) =>
     [
       [trace(1), slot(2)],
       listed(1, 2),
-      /^lost member, undefined: data has 1.db-wal, 1.db.witness, but this member's database is missing/,
+      /^lost member, undefined: data has 1.db-wal, 1.db.witness, 2.db, but this member's database is missing/,
     ],
     [[held(trace(1))], listed(1, 2), STARTS],
     [[], listed(1, 2), STARTS],

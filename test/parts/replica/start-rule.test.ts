@@ -102,6 +102,15 @@ test('a member without its database starts only if others may refill it', (t) =>
   t.is(situationOf([], { asked: { kind: 'instance' }, isInstance: true, rescued }), 'lost member')
 })
 
+test("an observer's data keeps a listed member without a database from founding", (t) => {
+  const voterIds = [1, 2, 3]
+  const listed = { asked: { kind: 'listed', id: 1, voterIds }, sizes: [] } as const
+  const observer = slot(65_537, { voterIds, last: 9 })
+  t.is(situationOf([observer], listed), 'lost member')
+  t.is(situationOf([slot(1, { voterIds, last: 9 }), observer], listed), undefined)
+  t.is(situationOf([slot(65_537, { voterIds })], listed), undefined, 'an unfinished first start')
+})
+
 test('any evidence in an archive prevents a silent empty start', (t) => {
   for (const left of subsetsOf(['backup', 'later', 'any', 'proof', 'heartbeat'])) {
     const file = (name: string): string | undefined => left.find((each) => each === name)
