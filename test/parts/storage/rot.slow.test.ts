@@ -135,6 +135,15 @@ test('a write-ahead log that a refused opening could not put back is replayed', 
   t.deepEqual([damage, entries.length], [undefined, ENTRIES])
 })
 
+test('a new database does not get the write-ahead log that was kept for a deleted one', (t) => {
+  const [crashed, dir] = [crash(t, temporaryDirectory(t)), temporaryDirectory(t)]
+  renameSync(join(crashed, '1.db-wal'), join(dir, '1.db-wal.kept'))
+  const storage = sqliteIn(dir)
+  const { damage, entries } = storage.open()
+  storage.close()
+  t.deepEqual([damage, entries.length], [undefined, 0])
+})
+
 test('an unused database is closed even if its files cannot be examined', (t) => {
   const crashed = crash(t, temporaryDirectory(t))
   const database = openDatabase(join(crashed, '1.db'))
