@@ -6,6 +6,7 @@ import { isMainThread } from 'node:worker_threads'
 import { isError } from '../../core/base/kind.js'
 import type { ErrorCode } from '../../core/protocol/error-code.js'
 import { ERRNO } from '../../core/protocol/error-code.js'
+import { HOST_FAULTS, isOneOf } from '../logging/ignored-errors.js'
 import { accessErrorOf } from '../storage/file-access.js'
 import { codeOf as systemCodeOf } from '../storage/storage-error.js'
 
@@ -69,6 +70,7 @@ function outOfMemory(): string {
 function codeOf(error: Error): ErrorCode {
   const code = nameOf(error)
   if (isErrorCode(code)) return code
+  if (code === 'LISTEN_FAILED' && isOneOf(error.cause, HOST_FAULTS, 'ENOSPC')) return 'STORAGE'
   const known = BY_TRANSPORT_CODE[code]
   if (known !== undefined) return known
   // Codes of the file system (EACCES, ENOSPC, EROFS …).

@@ -24,6 +24,12 @@ test('each failure of an opening gets a public code, and keeps its message', (t)
   t.deepEqual(openingFailureOf(7), { code: 'REPLICA_FAILED', reason: '7' })
 })
 
+test('a lack of descriptors or disk space for the socket is no fault of the arguments', (t) => {
+  const codeWith = (cause: string) =>
+    openingFailureOf(errorOf('LISTEN_FAILED', errorOf(cause))).code
+  t.deepEqual(['EMFILE', 'ENOSPC', 'EACCES'].map(codeWith), ['STORAGE', 'STORAGE', 'BAD_ARGUMENTS'])
+})
+
 test('a missing module and a full heap come with their advice', (t) => {
   for (const code of ['MODULE_NOT_FOUND', 'ERR_MODULE_NOT_FOUND'])
     t.deepEqual(openingFailureOf(errorOf('STORAGE', errorOf(code))), {
