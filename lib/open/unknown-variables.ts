@@ -20,7 +20,7 @@ const SERVICE_LINK = /^\w+_(SERVICE_(HOST|PORT)|PORT_\d+_|PORT=(tcp|udp|sctp):)/
 /**
  * Also matches a mistyped prefix, and a name that includes stray text from a malformed env file.
  */
-const SIMILAR = /\bviv[a-z]{3,5}m[_.-]\w+/i
+const SIMILAR = /\bviv[aeiouyr]{3,5}m[_.-]\w+/i
 
 /** @throws TypeError (`BAD_ARGUMENTS`) for the first such variable. */
 export function checkVariableNames(values: Readonly<Record<string, string | undefined>>): void {
@@ -37,5 +37,5 @@ function reasonFor(name: string, shown: string): string {
   if (name.startsWith('\ufeff')) return 'its name begins with the byte order mark of its file'
   if (name !== shown) return 'its name has further characters, such as a blank'
   if (KNOWN.test(name.toUpperCase())) return 'its name must be in capitals'
-  return `expected VIVARIUM_ and one of ${OPEN_NAMES.replaceAll(' ', ', ')}`
+  return `expected VIVARIUM_ and one of ${OPEN_NAMES.replaceAll(' ', ', ')}. Give a variable of your own another prefix`
 }

@@ -151,6 +151,8 @@ test('the refusal of an unknown variable says what is wrong with its name', (t) 
     ['vivarium_founders', '1', /founders: its name must be in capitals$/],
     ['VIVARIUM_ZONES', '1', /ZONES: expected VIVARIUM_ and one of ACCEPT_SECRET, ADVERTISE, /],
     ['VIVARUIM_DIR', '/a', /VIVARUIM_DIR: expected/],
+    ['VIVERIUM_DIR', '/a', /VIVERIUM_DIR: expected/],
+    ['VIVARIUM_VERSION', '1', /Give a variable of your own another prefix$/],
     ['VIVARIUM_PORT', '2181', /VIVARIUM_PORT: expected/],
     ['VIVARIUM_A_PORT', 'A_PORT=tcp:', /^unknown variable VIVARIUM_A_PORT:/],
   ]

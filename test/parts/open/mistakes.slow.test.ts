@@ -44,6 +44,8 @@ test.serial('the variables of the library and of Kubernetes are accepted', (t) =
     VIVARIUM_UNSET: undefined,
     MY_VIVARIUM_DIR: '/a',
     REVIVARIUM_DIR: '/a',
+    VIVACOM_TOKEN: 'a',
+    VIVENDUM_URL: 'a',
   }
   t.notThrows(() => checkVariableNames(values))
 })
