@@ -180,7 +180,10 @@ test('a running survivor warns that its majority is lost, and is recovered', asy
 test('a directory in which an observer has the last copy is not taken for a new one', async (t) => {
   const dir = await shared(t, 4, 3)
   lose(dir, /^[123]\.db/)
-  await t.throwsAsync(join({ dir, size: 3 }), { code: 'DAMAGED', message: /--id 4 --lost 1,2,3`/ })
+  await t.throwsAsync(join({ dir, size: 3 }), {
+    code: 'DAMAGED',
+    message: /--id 4 --lost 1,2,3 --after-token N`/,
+  })
   await recover(dir, 4, [1, 2, 3])
   assertKept(t, await open(t, { dir, size: 3 }))
 })
