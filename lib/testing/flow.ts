@@ -35,8 +35,8 @@ export interface FlowOptions {
   /** The number of pending requests of sessions. */
   readonly pending: () => number
   /**
-   * How long virtual time keeps running after a `wake` call or a session's request, even if no
-   * caller waits, ms.
+   * How long virtual time keeps running, or real time keeps Node alive, after a `wake` call or a
+   * session's request, even if no caller waits, ms.
    */
   readonly idleMs: () => number
   /** Called if an event throws, which shows a defect. */

@@ -11,6 +11,8 @@ export class RealFlow implements Flow {
   readonly #options: FlowOptions
   readonly #waits: Waits
   #timer: Timer | undefined
+  /** Until this time, the timer keeps Node alive even if no code is known to wait. */
+  #idleUntil = 0
   #isRunning = false
   #isStopped = false
 
@@ -20,6 +22,7 @@ export class RealFlow implements Flow {
   }
 
   wake(): void {
+    this.#idleUntil = this.#options.scheduler.now + this.#options.idleMs()
     if (this.#isRunning || this.#isStopped) return
     this.#arm()
   }
@@ -43,16 +46,22 @@ export class RealFlow implements Flow {
   }
 
   /**
-   * Sets a timer for the next event. The timer keeps Node alive only while a request, `pass` or
-   * `until` is pending.
+   * Sets a timer for the next event. The timer keeps Node alive while a request, `pass` or `until`
+   * is pending, and for some time after `wake`: a test may await a lock or a job's retry, for which
+   * no request is pending.
    */
   #arm(): void {
     const { scheduler, pending } = this.#options
     clearTimeout(this.#timer)
-    const nextAt = Math.min(scheduler.nextAt, this.#waits.nextAt)
+    const isIdle = scheduler.now >= this.#idleUntil
+    const nextAt = Math.min(
+      scheduler.nextAt,
+      this.#waits.nextAt,
+      isIdle ? Infinity : this.#idleUntil,
+    )
     const delayMs = Math.min(Math.max(0, Math.ceil(nextAt - scheduler.now)), TIMER_MS_MAX)
     this.#timer = setTimeout(() => void this.#run(), delayMs)
-    if (this.#waits.size === 0 && pending() === 0) this.#timer.unref()
+    if (isIdle && this.#waits.size === 0 && pending() === 0) this.#timer.unref()
   }
 
   /** Runs the events that are due, at most `EVENTS_PER_TICK`. Then sets the timer again. */

@@ -33,11 +33,11 @@ test('a closed ensemble leaves no timers or handles open', async (t) => {
   }
 })
 
-test('an ensemble that was not closed does not keep its process alive', async (t) => {
+test('an ensemble that was not closed lets its process end', async (t) => {
   for (const time of ['virtual', 'real']) {
     const child = start(
       t,
-      `const world = await ensemble({ time: '${time}' })
+      `const world = await ensemble({ time: '${time}', sessionTimeout: 4000 })
        const zk = await world.join(1)
        zk.watch('/a')
        await world.kill(2)`,
@@ -46,6 +46,21 @@ test('an ensemble that was not closed does not keep its process alive', async (t
     t.is(stdout, 'end\n', stderr)
     t.is(code, 0)
   }
+})
+
+test('a test that awaits a watch without a pending request is not cut off', async (t) => {
+  const child = start(
+    t,
+    `const world = await ensemble({ sessionTimeout: 4000 })
+     const [one, two] = [await world.join(1), await world.join(2)]
+     await two.create('/a', '', { ephemeral: true })
+     await one.sync()
+     const deleted = new Promise((watch) => one.existsSync('/a', { watch }))
+     await world.kill(2)
+     await deleted
+     await world.close()`,
+  )
+  t.like(await child.end(), { code: 0, stdout: 'end\n' })
 })
 
 test('closing an ensemble causes no unhandled rejections', async (t) => {
