@@ -178,7 +178,7 @@ export class Following<T> implements Role<T> {
   waitingFor(): string | undefined {
     return this.isServing
       ? undefined
-      : `replica ${this.leader}, the elected leader, to synchronize this replica`
+      : `replica ${this.leader}, the elected leader, to synchronize this replica${this.#phase.kind === 'snap' ? ' by a snapshot' : ''}`
   }
 
   #abandon(reason: string): void {

@@ -45,7 +45,7 @@ for (const state of ['an empty', 'an old']) {
       const listen = `tcp://127.0.0.1:${ownPort}`
       const peers = [[1, listen] as const, [2, `tcp://127.0.0.1:${port}`] as const]
       const ensemble = { kind: 'listed', id: 1, listen, peers } as const
-      const options = { dir: own, ensemble, secret: undefined, insecure: false, tls: undefined }
+      const options = { dir: own, ensemble, secret: undefined, insecure: true, tls: undefined }
       await checkPeers({ ...options, bounds: {}, timing: {} }, undefined)
       await upgradeDirectory(own)
       ended.push(own)

@@ -98,7 +98,7 @@ async function restartFarBehind(): Promise<{ story: Story; id: number }> {
   await story.run(1000)
   story.start(id)
   const isReceiving = (): boolean =>
-    story.process(id).replica.loaded?.zab.role.waitingFor()?.endsWith('(snap)') === true
+    story.process(id).replica.loaded?.zab.role.waitingFor()?.endsWith('by a snapshot') === true
   await story.until(isReceiving, 'snapshot')
   await story.settled(session.setData('/0', 'changed during the snapshot'))
   if (!isReceiving()) throw new Error('the snapshot has ended too early')
@@ -141,7 +141,7 @@ async function restartLargeAndBehind(): Promise<{ story: Story; id: number }> {
   await story.run(1000)
   story.start(id)
   const isReceiving = (): boolean =>
-    story.process(id).replica.loaded?.zab.role.waitingFor()?.endsWith('(snap)') === true
+    story.process(id).replica.loaded?.zab.role.waitingFor()?.endsWith('by a snapshot') === true
   await story.until(isReceiving, 'snapshot')
   await story.run(1)
   return { story, id }
