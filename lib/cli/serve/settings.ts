@@ -23,6 +23,11 @@ export class Settings {
     return value === '' ? undefined : value
   }
 
+  /** Returns a host name or an IP address. Java also accepts an IPv6 address in brackets. */
+  host(key: string): string | undefined {
+    return this.text(key)?.replace(/^\[(.*:.*)\]$/, '$1')
+  }
+
   /**
    * Parses a decimal number, or a hexadecimal one after `0x`.
    *

@@ -74,7 +74,7 @@ export function tlsSettingsOf(
   readFile: (path: string) => string,
 ): TlsSettings {
   const securePort = portOf('secureClientPort')
-  const secureAddress = settings.text('secureClientPortAddress')
+  const secureAddress = settings.host('secureClientPortAddress')
   if (securePort === undefined && secureAddress !== undefined)
     throw usageFailure('secureClientPortAddress is set but secureClientPort is not set')
   const isPortUnified = settings.flag('client.portUnification')

@@ -113,7 +113,7 @@ export function parseZooCfg(
   checkLimits(settings, servers)
   checkEqualVotes(properties, '')
   checkEqualVotes(dynamic, `${dynamicFile}: `)
-  const clientPortAddress = settings.text('clientPortAddress')
+  const clientPortAddress = settings.host('clientPortAddress')
   const clientPort =
     portOf(settings, 'clientPort') ??
     (clientPortAddress === undefined ? undefined : fallbacks.clientPort)

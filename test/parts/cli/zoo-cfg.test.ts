@@ -179,6 +179,7 @@ const UNKNOWN_KEY = /is ignored$|spelling/m
 
 const UNDERSTOOD: readonly (readonly [string, Partial<ZooCfg>])[] = [
   ['clientPortAddress=0.0.0.0', { clientPortAddress: '0.0.0.0' }],
+  ['clientPortAddress=[::1]', { clientPortAddress: '::1' }],
   ['clientPort = 0', { clientPort: 0 }],
   ['minSessionTimeout=-1', { minSessionTimeout: undefined }],
   [
