@@ -182,6 +182,9 @@ test('the first dead letter finds free space although ephemerals have filled the
   const queue = new recipes.Queue(shared.zk, '/mails')
   await queue.put('a mail')
   const item = await queue.takeLocked()
+  // The deletion of the queue's keep-alive znode would free space.
+  const children = (): string[] => shared.zk.getChildrenSync('/mails/temporary').children
+  await eventually('only the item is left', () => children().length === 1)
   const options = { ephemeral: true, sequential: true }
   await Promise.allSettled(Array.from({ length: 5000 }, () => shared.zk.create('/e', '', options)))
   await t.throwsAsync(shared.zk.create('/e', '', options), { code: 'QUOTA_EXCEEDED' })
