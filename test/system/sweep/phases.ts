@@ -7,7 +7,7 @@ export interface Phase {
   readonly isEmpty?: true
   /** True if the subject has an archive. */
   readonly hasArchive?: true
-  /** True if the phase needs a subject that is the only voter. */
+  /** True if the phase needs the only voter, and does the same on a slow disk. */
   readonly isAlone?: true
   /** Runs before the calls are counted. */
   readonly before?: (trial: Trial) => Promise<unknown>

@@ -20,7 +20,7 @@ import type { Outcome, Scene } from './trial.js'
 export const SCENES: readonly string[] = LAYOUTS.flatMap((layout) =>
   DISKS.flatMap((disk) =>
     Object.entries<Phase>(PHASES)
-      .filter(([, { isAlone }]) => layout === 'shared' || !isAlone)
+      .filter(([, { isAlone }]) => !isAlone || (layout === 'shared' && disk === 'quick'))
       .map(([phase]) => `${layout},${disk},${phase}`),
   ),
 )

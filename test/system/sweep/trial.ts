@@ -84,8 +84,9 @@ export class Trial {
       violation = this.#poorError
     } catch (error) {
       const mustStop = error instanceof Rejection && this.hasCalled(/^!truncate N.zxid/)
-      violation = mustStop ? undefined : (error as Error).message
+      violation = (error as Error).message
       await lane.kill()
+      if (mustStop) violation = await this.#checkDatabase().catch((lost: Error) => lost.message)
     }
     return {
       calls: lane.calls,
@@ -167,7 +168,8 @@ export class Trial {
     await subject.call('close')
     await subject.call('shim', 'reset')
     await this.#expectAtMost('after close', idle, (all) => all)
-    await this.#checkFiles()
+    await this.#checkDatabase()
+    await this.#checkBackup()
     // Without the subject, no leader can end the peer's session.
     await peer.leave(1)
   }
@@ -222,10 +224,13 @@ export class Trial {
   }
 
   /** Reads the voter's files as a start would. After a real start, the peer could hide a loss. */
-  async #checkFiles(): Promise<void> {
+  async #checkDatabase(): Promise<undefined> {
     const { tree } = await recoverState(this.lane.optionsOf(this.layout).dir, 1)
     const lost = this.#resolved.filter((name) => tree.get(`/${name}`) === undefined)
     if (lost.length > 0) throw new Error(`${lost.length} resolved writes are lost: ${lost[0]} …`)
+  }
+
+  async #checkBackup(): Promise<void> {
     if (this.#backup === undefined) return
     if ((await this.lane.subject.call('checkBackup', this.#backup.file)) < this.#backup.zxid)
       throw new Error('the backup lacks resolved writes')
