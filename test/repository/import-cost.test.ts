@@ -90,7 +90,7 @@ const HARMLESS = [
   // Each copy has its own prefix for these numbers.
   'app/session/lifecycle/program-calls.js lastNumber',
   // Each copy sets the exit code for its own sessions.
-  'app/session/unhandled-failure.js failure',
+  'app/session/unhandled-failure.js failures',
   // Buffers.
   'app/api/request-body.js slabs',
   'core/tree/digest.js block',

@@ -154,7 +154,7 @@ export async function connect(servers: string, options?: ConnectOptions): Promis
     servers,
     options,
   )
-  watchForFailure(client)
+  watchForFailure(client, servers)
   return client
 }
 

@@ -41,4 +41,5 @@ if (way === 'closeReplica') await zk.replica.close()
 if (way === 'drain') await zk.drain()
 if (way === 'shutdown') gracefulShutdown(zk)()
 if (way === 'again') await (await join({ dir })).close()
+if (way === 'elsewhere') await (await join({ dir: `${dir}/other` })).close()
 if (way === 'exitCode') process.exitCode = 0

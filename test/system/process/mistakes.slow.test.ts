@@ -19,6 +19,7 @@ for (const way of [
   'close',
   'closeReplica',
   'drain',
+  'elsewhere',
 ]) {
   test.serial(`a worker whose replica has failed ends with 1 (${way})`, async (t) => {
     const { code, stderr } = await Child.start(t, PROGRAM, [temporaryDirectory(t), way]).end()
