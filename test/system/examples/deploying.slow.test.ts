@@ -181,6 +181,7 @@ test.serial('the instances on a laptop pass their job on to those that replace t
   const cwd = application(t, port + 14)
   const start = (n: number): Child => {
     const block = shellBlock('Identical instances', 'for n in')
+      .replace('$(openssl rand -hex 32)', 'a'.repeat(64))
       .replaceAll('$n', String(n))
       .replaceAll(/288(\d)/g, (_, last) => String(port + Number(last)))
       .replaceAll(/808(\d)/g, (_, last) => String(port + 7 + Number(last)))

@@ -26,6 +26,7 @@ export interface Shop {
 
 export const INDEXES = [0, 1, 2] as const
 const START_MS = 100_000
+const VIVARIUM_SECRET = 'the secret of all three members of this test'
 const COOKIE_SECRET = 'a secret for tests'
 
 export function inDirectory(scope: Scope): Promise<Shop> {
@@ -39,7 +40,7 @@ export async function onListedMembers(scope: Scope): Promise<Shop> {
     VIVARIUM_DIR: join(dir, String(index)),
     VIVARIUM_ID: String(index + 1),
     VIVARIUM_PEERS: JSON.stringify(Object.fromEntries(peers)),
-    VIVARIUM_SECRET: 'the secret of all three members of this test',
+    VIVARIUM_SECRET,
   }))
 }
 
@@ -50,14 +51,19 @@ export async function onListedMembers(scope: Scope): Promise<Shop> {
 export async function atGateways(scope: Scope): Promise<Shop> {
   const [dir, peers, ports] = [temporaryDirectory(scope), await freePeers(), await threePorts()]
   const voters = votersOf((index) =>
-    Child.start(scope, rootPath('dist/module/cli.js'), [
-      'serve',
-      `--dir=${join(dir, String(index))}`,
-      `--id=${index + 1}`,
-      `--listen=${peers[index]![1]}`,
-      `--peers=${peers.map((peer) => peer.join('=')).join()}`,
-      `--client-port=${ports[index]}`,
-    ]),
+    Child.start(
+      scope,
+      rootPath('dist/module/cli.js'),
+      [
+        'serve',
+        `--dir=${join(dir, String(index))}`,
+        `--id=${index + 1}`,
+        `--listen=${peers[index]![1]}`,
+        `--peers=${peers.map((peer) => peer.join('=')).join()}`,
+        `--client-port=${ports[index]}`,
+      ],
+      { env: { VIVARIUM_SECRET } },
+    ),
   )
   return asClients(scope, voters, ports)
 }

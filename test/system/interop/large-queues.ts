@@ -79,7 +79,7 @@ export async function checkLargeJobs(t: ExecutionContext, client: Client): Promi
     large: 300,
     larger: 50,
   })
-  t.regex(String(await warnings()), /after-1-\d+ cannot end its delay/)
+  t.regex(String(await warnings()), /after-1-[\d.]+ cannot end its delay/)
   t.is((await queue.get('largest'))?.data.length, length)
 
   fails = false

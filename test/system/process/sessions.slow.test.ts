@@ -136,7 +136,7 @@ withSmallDisk(
     t.regex(String(error), /full|ENOSPC/i)
     await second!.call('setData', '/a', 'by two')
 
-    t.is(await full!.close(), 0)
+    t.is(await full!.close(), 1)
     rmSync(join(disk, 'ballast'))
     const back = await Remote.join(t, where(1))
     await back.call('sync')
