@@ -31,7 +31,8 @@ const TEAM = 20_000
 /** Returns the options that run a process as that user, with the group `TEAM`. */
 function as(user: number): RemoteOptions {
   const ids = ['--reuid', `${user}`, '--regid', `${user}`, '--groups', `${TEAM}`]
-  return { wrapper: ['setpriv', ...ids] }
+  // A change of the user clears the signal by which `unshare --kill-child` ends the process.
+  return { wrapper: ['setpriv', '--pdeathsig=keep', ...ids] }
 }
 
 /** Only root can switch to other users, and they must be able to read this program. */
