@@ -143,6 +143,7 @@ export async function checkBackup(
   options: Partial<RestoreOptions> = {},
 ): Promise<CheckedBackup> {
   checkRestoreOptions(file, options)
+  if (options.afterToken !== undefined) checkToken(options.afterToken)
   const { checkBackup: check } = await importRestore()
   return check(file, options)
 }

@@ -90,13 +90,12 @@ export async function restoreBackup(
 ): Promise<ExitCode> {
   const isCheck = isSet(flags, 'check')
   if (isCheck && 'dir' in flags) throw usageFailure('--check cannot be used with --dir')
+  // A check accepts the flags of the restore that it prepares, and refuses the same mistakes.
+  const voterIds = votersIn(flags)
+  if (isCheck && 'after-token' in flags) afterTokenOf(flags)
   const target = isCheck
     ? undefined
-    : {
-        dir: namedDirectoryOf(flags, output),
-        voterIds: votersIn(flags),
-        afterToken: afterTokenOf(flags),
-      }
+    : { dir: namedDirectoryOf(flags, output), afterToken: afterTokenOf(flags) }
   return unlessInterrupted(async (signal, progress) => {
     const onProgress = (read: number, size: number): void => {
       progress.show(read < size ? `${mebibytes(read)} of ${mebibytes(size)} read` : 'writing')
@@ -106,7 +105,7 @@ export async function restoreBackup(
       progress.end()
       return output.result(checked, () => formatFields(fieldsOf(checked)))
     }
-    const { dir, voterIds, afterToken } = target
+    const { dir, afterToken } = target
     const restored = await restore(file, dir, { voterIds, afterToken, signal, onProgress })
     progress.end()
     output.result({ ...restored, dir }, () => {

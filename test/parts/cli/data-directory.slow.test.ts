@@ -34,6 +34,8 @@ test('commands use VIVARIUM_DIR or ./data, and say which', async (t) => {
   const restore = (...args: string[]) =>
     Child.start(t, COMMAND, ['restore', 'file', ...args], { cwd }).end()
   t.like(await restore('--check'), { code: 0, stderr: '' })
+  for (const flag of ['--after-token=junk', '--size=x'])
+    t.like(await restore('--check', flag), { code: 2 }, flag)
   t.regex((await restore('--after-token=none')).stderr, /needs --dir or VIVARIUM_DIR/)
   const named = { cwd, env: { VIVARIUM_DIR: join(cwd, 'data') } }
   for (const code of [0, 1])
