@@ -23,9 +23,9 @@ const NODE = 'node:*'
 
 export const LAYERS = {
   cli: {
-    packages: [NODE, 'debug', 'dotenv', 'ms', 'properties-file/parser'],
-    // These are loaded on first use.
-    onlyTypes: ['dotenv', 'properties-file/parser'],
+    packages: [NODE, 'debug', 'ms', 'properties-file/parser'],
+    // It is loaded on first use.
+    onlyTypes: ['properties-file/parser'],
     only: [
       'open',
       'admin',
@@ -58,7 +58,9 @@ export const LAYERS = {
     onlyTypes: ['shell/directory'],
   },
   cluster: {
-    packages: [NODE, 'debug'],
+    packages: [NODE, 'debug', 'dotenv'],
+    // It is loaded on first use.
+    onlyTypes: ['dotenv'],
     only: [
       'app',
       'shell/thread',

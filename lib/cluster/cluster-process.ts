@@ -1,45 +1,39 @@
 /** Presents a worker of `node:cluster` to the supervisor. */
 import type { Worker } from 'node:cluster'
-import { terminate } from '../shell/platform/processes.js'
-import { setImmediate } from '../shell/time/real-time.js'
+import { afterExit } from './handoffs.js'
 import { COMMAND } from './messages.js'
-import type { Message, Order } from './messages.js'
-import { reportIn } from './report.js'
-import { portsOf } from './shared-ports.js'
+import type { Order, Received, WorkerMessage } from './messages.js'
+import { NO_OFFERS } from './offers.js'
+import type { Offers } from './offers.js'
+import { isHeldUp } from './output.js'
+import { addressesOf } from './shared-ports.js'
 import type { ProcessEvents, WorkerProcess } from './supervisor/machine.js'
-import type { Death } from './worker-status.js'
 
 export class ClusterProcess implements WorkerProcess {
   readonly release: string
   readonly #worker: Worker
-  /** `undefined` after the exit, because a message can still arrive then. */
-  #events: ProcessEvents | undefined
-  #isStopping = false
+  #reported = NO_OFFERS
+  #hasExited = false
 
   constructor(worker: Worker, release: string, events: ProcessEvents) {
     this.release = release
     this.#worker = worker
-    this.#events = events
-    worker.on('message', (message: unknown) => {
-      const report = reportIn(message)
-      if (report !== undefined) this.#events?.onReport(report)
-      else if (message === 'ready') this.#events?.onReadyMessage()
-      else passToWatcher(message)
+    const end: ProcessEvents['onExit'] = (death) => {
+      if (this.#hasExited) return
+      this.#hasExited = true
+      events.onExit(death)
+    }
+    worker.on('message', passToWatcher)
+    worker.process.on('internalMessage', (message: Received<WorkerMessage>) => {
+      if (message.cmd !== COMMAND || this.#hasExited) return
+      if (message.act === 'report') events.onReport(message.report)
+      if (message.act === 'offers') this.#reported = message.offers
+      if (message.act === 'ready') events.onReady(this.#withAddresses(message.offers))
     })
-    worker.process.on('internalMessage', (message: Message) => {
-      if (message.cmd === COMMAND && message.act === 'heartbeat')
-        this.#events?.onHeartbeat(message.heartbeat)
-    })
-    worker.on('listening', () => this.#events?.onListening())
-    worker.once('exit', (code: number | null, signal: string | null) => {
-      const end = (): void => this.#end({ code, signal })
-      // The last heartbeat says what was cut off. Node reads it between these two immediates.
-      if (this.#isStopping && worker.isConnected()) setImmediate(() => setImmediate(end))
-      else end()
-    })
+    afterExit(worker.process, (code, signal) => end({ code, signal }))
     worker.on('error', (error) => {
       // Usually an `exit` event follows. It does not if the process could not be started.
-      if (this.pid === undefined) this.#end({ code: null, signal: null, error })
+      if (this.pid === undefined) end({ code: null, signal: null, error })
     })
   }
 
@@ -47,37 +41,29 @@ export class ClusterProcess implements WorkerProcess {
     return this.#worker.process.pid
   }
 
-  get portCount(): number {
-    return portsOf(this.#worker.process).length
-  }
-
-  get ports(): string[] {
-    return portsOf(this.#worker.process).flatMap(({ name }) => name ?? [])
+  get offers(): Offers {
+    return this.#withAddresses(this.#reported)
   }
 
   get isConnected(): boolean {
     return this.#worker.isConnected()
   }
 
+  get isHeldUp(): boolean {
+    return isHeldUp(this.#worker.process)
+  }
+
   send(order: Order): void {
-    if (order.act === 'drain') this.#isStopping = true
     // The callback gets the error of a closed channel, whose process is exiting already.
     if (this.isConnected) this.#worker.send({ cmd: COMMAND, ...order }, () => undefined)
   }
 
-  terminate(): void {
-    this.#isStopping = true
-    terminate(this.#worker)
+  kill(signal: 'SIGTERM' | 'SIGKILL'): void {
+    this.#worker.process.kill(signal)
   }
 
-  kill(): void {
-    this.#worker.process.kill('SIGKILL')
-  }
-
-  #end(death: Death): void {
-    const events = this.#events
-    this.#events = undefined
-    events?.onExit(death)
+  #withAddresses({ names, data }: Offers): Offers {
+    return { names: [...new Set([...addressesOf(this.#worker.process), ...names])], data }
   }
 }
 

@@ -15,6 +15,7 @@
  */
 import type { ChildProcess } from 'node:child_process'
 import cluster from 'node:cluster'
+import { setImmediate } from '../shell/time/real-time.js'
 import { CLUSTER, portOf, trackPorts } from './shared-ports.js'
 import type { ClusterMessage, Port, PortEvents } from './shared-ports.js'
 import type { Connection } from './shared-sockets.js'
@@ -36,11 +37,8 @@ export function trackHandoffs(child: ChildProcess, events: PortEvents): void {
   const send = child.send.bind(child)
   child.send = (...args: unknown[]): boolean => {
     const [message, connection] = args as [ClusterMessage | undefined, Connection | undefined]
-    if (message?.cmd === CLUSTER && message.act === 'newconn') {
-      const port = portOf(message.key)
-      unanswered.set(message.seq, { connection, port })
-      if (port?.name !== undefined) events.onConnection(port.name)
-    }
+    if (message?.cmd === CLUSTER && message.act === 'newconn')
+      unanswered.set(message.seq, { connection, port: portOf(message.key) })
     return Reflect.apply(send, undefined, args) as boolean
   }
   child.on('internalMessage', ({ cmd, ack, accepted }: ClusterMessage) => {
@@ -49,8 +47,7 @@ export function trackHandoffs(child: ChildProcess, events: PortEvents): void {
     unanswered.delete(ack)
     if (accepted === false && isClosed(handoff?.port)) handoff?.connection?.close?.()
   })
-  // Unlike `exit`, this event comes after the last answer of the worker.
-  child.once('close', () => {
+  afterExit(child, () => {
     for (const [ack, { connection, port }] of unanswered) {
       // A worker that had closed its server has read nothing, so another one can answer.
       const canReturn = port !== undefined && port.workers.size > 0 && !port.workers.has(child)
@@ -60,6 +57,18 @@ export function trackHandoffs(child: ChildProcess, events: PortEvents): void {
     if (tracked.has(child)) child.emit('disconnect')
   })
   child.once('disconnect', () => tracked.delete(child))
+}
+
+/**
+ * Calls `run` when the process has exited, and its last messages and output have been read. The
+ * event `close` would also wait for the worker's own children, which may have inherited its pipes.
+ */
+export function afterExit(
+  child: ChildProcess,
+  run: (code: number | null, signal: string | null) => void,
+): void {
+  // Node reads what is left between these two immediates.
+  child.once('exit', (code, signal) => setImmediate(() => setImmediate(() => run(code, signal))))
 }
 
 /** False if a worker that the application has forked itself may still listen on the port. */

@@ -3,5 +3,5 @@
 export type { OpenWorkersOptions, WorkersOptions } from './options.js'
 export { ready } from './ready.js'
 export type { Death, WorkerState, WorkerStatus } from './worker-status.js'
-export type { RestartOptions, Workers, WorkersEvents } from './workers.js'
+export type { RestartOptions, ScaleOptions, Workers, WorkersEvents } from './workers.js'
 export { startWorkers } from './workers.js'

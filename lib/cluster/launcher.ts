@@ -14,76 +14,55 @@ import type { ProtocolRange } from '../core/protocol/upgrade.js'
 import { WORKER_VARIABLE } from '../shell/directory/memory-use.js'
 import { ownFile } from '../shell/thread/own-file.js'
 import { ClusterProcess } from './cluster-process.js'
-import { FormerData, hasOtherData } from './former-data.js'
 import { trackHandoffs } from './handoffs.js'
-import { SERVICE_VARIABLE } from './messages.js'
+import { CLOSING_MS, SERVICE_VARIABLE } from './messages.js'
 import type { ServiceState } from './messages.js'
 import type { Program } from './options.js'
-import { PinnedDirectories } from './pinned-directories.js'
-import { installedFileOf, isInside, realPathOf } from './release-links.js'
-import type { Report } from './report.js'
+import { forwardOutput, workerStdio } from './output.js'
+import { installedFileOf, isInside, realPathOf, releaseFolderOf } from './release-links.js'
 import { heldSocketPaths } from './shared-sockets.js'
-import type { ProcessEvents, WorkerProcess } from './supervisor/machine.js'
+import type { Launch, ProcessEvents, WorkerProcess } from './supervisor/machine.js'
 
-/**
- * The part of the time between SIGTERM and SIGKILL in which connections may finish. The rest is for
- * unsettled writes.
- */
-const DRAIN_SHARE = 0.7
+/** Of a short `stopTimeout`, requests and jobs get at least this part. */
+const TIMEOUT_SHARE = 0.7
 /** The primaries of all releases look for the file at this place in the package. */
 const PRELOAD = 'cluster/worker.bundle.cjs'
 
 export class Launcher {
-  readonly program: Program
-  /** Set after the first start, if the option `cwd` is given. */
-  pinned: PinnedDirectories | undefined
-  readonly #formerData = new FormerData()
+  readonly #program: Program
+  readonly #timeoutMs: number
   /** One primary may run several programs, whose workers have the same numbers. */
   readonly #id: string = randomUUID()
 
-  constructor(program: Program) {
-    this.program = program
+  constructor(program: Program, stopMs: number) {
+    this.#program = program
+    this.#timeoutMs = Math.floor(Math.max(stopMs - CLOSING_MS, stopMs * TIMEOUT_SHARE))
   }
 
-  /** Keeps later processes on the data of the first ones, whose reports these are. */
-  pin(reports: readonly Report[]): void {
-    this.pinned = new PinnedDirectories(this.program, reports)
-    this.#formerData.pin()
+  /** The real path of the program that a new process would run. */
+  get release(): string {
+    return realPathOf(mainPathOf(this.#program))
   }
 
   /** @throws ZooKeeperError `INCOMPATIBLE_RELEASE` if a new process would be refused. */
   checkProgram(): void {
-    preloadFor(mainPathOf(this.program))
+    preloadFor(mainPathOf(this.#program))
   }
 
-  launch(number: number, events: ProcessEvents): WorkerProcess {
-    const tracked = this.#formerData.track(number)
-    let openedCount = 0
-    const onReport = (report: Report): void => {
-      const { directories = [], data = [] } = report
-      if (report.objection !== undefined)
-        return events.onObjection(`SIGKILL, because ${report.objection}`)
-      const hasJoined = directories.length > openedCount
-      const objection = hasJoined ? this.pinned?.objectionTo(number, directories) : undefined
-      if (objection !== undefined) return events.onObjection(objection)
-      openedCount = directories.length
-      const warning = this.#formerData.onOpened(tracked, data)
-      if (warning !== undefined) events[hasOtherData(tracked) ? 'onMove' : 'onWarning'](warning)
-      events.onReport(report)
-    }
-    const onExit: ProcessEvents['onExit'] = (death) => {
-      this.#formerData.onExit(tracked)
-      events.onExit(death)
-    }
-    const exec = mainPathOf(this.program)
-    const service = {
+  launch({ number, guard, restarts }: Launch, events: ProcessEvents): WorkerProcess {
+    const { cwd } = this.#program
+    const exec = mainPathOf(this.#program)
+    const release = realPathOf(exec)
+    const worker = this.#fork(number, exec, {
       protocol: PROTOCOL_RANGE,
       sockets: heldSocketPaths(),
-      data: this.#formerData.guardOf(tracked),
-    }
-    const worker = this.#fork(number, exec, service)
+      guard,
+      release: cwd && releaseFolderOf(cwd),
+      restarts,
+      timeoutMs: this.#timeoutMs,
+    })
     trackHandoffs(worker.process, events)
-    return new ClusterProcess(worker, realPathOf(exec), { ...events, onReport, onExit })
+    return new ClusterProcess(worker, release, events)
   }
 
   /**
@@ -92,13 +71,15 @@ export class Launcher {
    * use them too.
    */
   #fork(number: number, exec: string, service: ServiceState): Worker {
-    const { args, execArgv, cwd, env, readEnvFile, stopMs, memoryBytesMax } = this.program
+    const { args, execArgv, cwd, env, readEnvFile } = this.#program
     // Node's own error would name its executable as the missing file.
     if (cwd !== undefined && !existsSync(cwd))
       throw new Error(`the working directory ${cwd} does not exist`)
     const preload = preloadFor(exec)
     cluster.setupPrimary()
     const before = cluster.settings
+    // With these settings, the application reads the output of its workers itself.
+    const ownsOutput = before.stdio === undefined && before.silent !== true
     cluster.setupPrimary({
       exec,
       args: [...args],
@@ -107,23 +88,21 @@ export class Launcher {
       // Node reads no flag after a script.
       execArgv: ['--require', preload, ...execArgv],
       ...(cwd !== undefined && { cwd }),
+      ...(ownsOutput && { stdio: workerStdio() }),
     })
     try {
-      const fromFile = readEnvFile?.()
-      const pinnedDir = this.pinned?.overrideFor(fromFile)?.pinned
-      return cluster.fork({
-        ...fromFile,
+      const worker = cluster.fork({
+        ...readEnvFile(),
         NODE_APP_INSTANCE: String(number - 1),
         ...(cwd !== undefined && { PWD: cwd }),
         ...env,
-        ...(pinnedDir !== undefined && { VIVARIUM_DIR: pinnedDir }),
-        ...(memoryBytesMax !== undefined && { VIVARIUM_RSS_BYTES_MAX: String(memoryBytesMax) }),
         [WORKER_VARIABLE]: `${process.pid}:${this.#id}:${number}`,
         [SERVICE_VARIABLE]: JSON.stringify(service),
-        VIVARIUM_DRAIN_MS: String(Math.floor(stopMs * DRAIN_SHARE)),
       })
+      if (ownsOutput) forwardOutput(worker.process)
+      return worker
     } finally {
-      cluster.setupPrimary(cwd === undefined ? before : { ...before, cwd: before.cwd })
+      cluster.setupPrimary({ ...before, cwd: before.cwd, stdio: before.stdio })
     }
   }
 }

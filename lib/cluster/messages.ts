@@ -1,13 +1,17 @@
 /**
- * The orders of the primary and the heartbeats of its workers. Node emits a message with such a
- * `cmd` as `internalMessage`, so the program's listeners do not get it. The two sides may be of
- * different releases that share a protocol version, and each ignores what it does not know.
+ * The messages between the primary and its workers. Node emits a message with such a `cmd` as
+ * `internalMessage`, so the program's listeners do not get it. The two sides may be of different
+ * releases that share a protocol version, and each ignores what it does not know.
  */
-import type { RunningWork } from '../app/session/lifecycle/supervision.js'
 import type { ProtocolRange } from '../core/protocol/upgrade.js'
+import type { Offers, OpenedData } from './offers.js'
+import type { Report } from './report.js'
 
 export const COMMAND = 'NODE_VIVARIUM'
+/** A worker whose event loop runs sends a report at least this often. */
 export const HEARTBEAT_MS = 1000
+/** The time that a shutdown gets after its timeout, to close its sessions and to clean up. */
+export const CLOSING_MS = 3000
 
 /** The variable that has a `ServiceState` as JSON. */
 export const SERVICE_VARIABLE = 'NODE_VIVARIUM_SERVICE'
@@ -18,41 +22,32 @@ export interface ServiceState {
   readonly protocol: ProtocolRange
   /** The files of the Unix sockets on which other workers listen. */
   readonly sockets: readonly string[]
-  readonly data: DataGuard
+  readonly guard: DataGuard
+  /** These three are described in `Supervision`. */
+  readonly release: string | undefined
+  readonly restarts: number
+  readonly timeoutMs: number
 }
 
 export interface DataGuard {
-  /** The directories and connect strings that the former process has opened. */
-  readonly places: readonly string[]
-  /** Those that no running process has open. */
-  readonly unused: readonly string[]
-  /** Set if the former process was only a client: the variables that had its connect strings. */
-  readonly clientVariables?: readonly string[] | undefined
+  /** The data of the process's predecessor, which it must open before any other. */
+  readonly former: readonly OpenedData[]
+  /** The places that running processes have opened. */
+  readonly inUse: readonly string[]
 }
 
 export type Order =
-  /** Take no more work. With `keepsPorts`, go on accepting requests until SIGTERM. */
-  | { readonly act: 'closing'; readonly keepsPorts: boolean }
-  /** Show that the event loop is not blocked. */
-  | { readonly act: 'ping' }
-  /** Shut down as on SIGTERM, but give running jobs this time before any timeout begins. */
-  | { readonly act: 'drain'; readonly drainMs: number }
-  /** That time is over. */
-  | { readonly act: 'endDrain' }
+  /** Answer with the offers, and with a report that has this number. */
+  | { readonly act: 'ping'; readonly ping: number }
+  /** Shut down as on SIGTERM, with `drainMs` more for jobs. A repetition shortens that time. */
+  | { readonly act: 'stop'; readonly drainMs: number; readonly blamesJobs: boolean }
+  | { readonly act: 'restarts'; readonly restarts: number }
 
-export interface Heartbeat {
-  readonly residentBytes?: number | undefined
-  /** The longest recent delay of the event loop. */
-  readonly delayMs: number
-  /** What the process is still doing. It is reported only during a shutdown. */
-  readonly running?: RunningWork | undefined
-  /** What the shutdown has given up so far. */
-  readonly cutOff?: RunningWork | undefined
-  /** True if hooks of signal-exit will follow the default shutdown. */
-  readonly runsExitHooks?: boolean | undefined
-}
+export type WorkerMessage =
+  | { readonly act: 'report'; readonly report: Report }
+  /** The offers have changed. The primary adds the shared ports. */
+  | { readonly act: 'offers'; readonly offers: Offers }
+  /** The program has called `ready`, and had these offers then. */
+  | { readonly act: 'ready'; readonly offers: Offers }
 
-export type Message = { readonly cmd?: unknown } & (
-  | Order
-  | { readonly act: 'heartbeat'; readonly heartbeat: Heartbeat }
-)
+export type Received<Message> = Message & { readonly cmd?: unknown }

@@ -1,9 +1,9 @@
 /** The options of `startWorkers`, and their checks. */
+import { availableParallelism } from 'node:os'
 import { isAbsolute, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import {
   badArguments,
-  checkBoolean,
   checkDuration,
   checkInteger,
   checkOptions,
@@ -11,15 +11,16 @@ import {
   describe,
 } from '../app/api/arguments.js'
 import type { OptionSet } from '../core/base/option-set.js'
+import { EnvFile } from './env-file.js'
+import { isInside, namedWorkingDirectory, realPathOf } from './release-links.js'
 
-/** The options of {@link startWorkers}. */
+/** The options of {@link startWorkers}. The flags of `vivarium start` have the same defaults. */
 export interface WorkersOptions {
   /**
    * The number of worker processes, from 1 to 1024. The very first start of an ensemble needs
    * `size` processes in total.
    *
-   * @default The value of `size`. Without `dir` and `size`, that of the variable `VIVARIUM_SIZE`,
-   *   or else 1.
+   * @default One for each available core, but at least `size` or `VIVARIUM_SIZE`.
    */
   readonly workers?: number | undefined
   /** The directory that the program joins. The program gets its absolute path in `VIVARIUM_DIR`. */
@@ -39,10 +40,10 @@ export interface WorkersOptions {
   /**
    * The working directory of the workers, in which a relative `exec` is looked up. For release
    * folders, pass the absolute path of the symbolic link, such as `/srv/service/current`: each new
-   * process follows it anew. The data directory stays the one that the first processes have opened.
-   * `open()` finds it in later releases too, and a process that opens another one is killed.
+   * process follows it anew. The data directory must be outside the release folders.
    *
-   * @default The working directory of this process, which does not follow a link.
+   * @default The working directory of this process. If the variable `PWD` or the path of this
+   *   program shows that it was entered through a link, a relative `exec` follows that link.
    */
   readonly cwd?: string | undefined
   /** The command-line arguments of the program. By default there are none. */
@@ -59,71 +60,71 @@ export interface WorkersOptions {
    */
   readonly env?: Readonly<Record<string, string | undefined>> | undefined
   /**
-   * The time in ms from SIGTERM to SIGKILL when a worker is stopped. A worker that has to be killed
-   * causes a warning. Make it longer than the program's graceful shutdown, including the `timeout`
-   * of `drain`.
+   * The path of an env file, which is read again for each new process. A relative path is looked up
+   * in `cwd`. The environment of this process and `env` take precedence.
+   */
+  readonly dotenv?: string | undefined
+  /**
+   * The time in ms that a worker has for its shutdown, after which it is killed. The worker's own
+   * shutdown follows it: requests and jobs get all but the last 3 s, and at least 70 %. A worker
+   * is not killed during its last backup, or while a longer `timeout` or `delay` runs that its
+   * program has passed to `gracefulShutdown`.
    *
    * @default 10000
    */
   readonly stopTimeout?: number | undefined
   /**
-   * The time in ms in which each new process of a `restart` must become ready. Otherwise `restart`
-   * rejects with `WORKER_FAILED`. It does not limit the first start.
+   * The extra time in ms for the running jobs, cron runs, singletons and held locks of a process
+   * that is replaced or surplus. `stopTimeout` begins after it. It does not apply to `close`.
+   *
+   * @default 20000, or 0 for a process that has exceeded `maxMemory`.
+   */
+  readonly drainTimeout?: number | undefined
+  /**
+   * The time in ms in which a new process must call {@link ready}. Otherwise its `restart` or
+   * `scale` rejects with `WORKER_FAILED`. It does not limit the first start.
    *
    * @default 60000
    */
   readonly readyTimeout?: number | undefined
   /**
+   * The time in ms, from 1,000 on, after which a worker whose event loop is blocked is killed and
+   * restarted. Choose more than your longest synchronous work, or `Infinity`. Until it is ready, a
+   * process has at least `readyTimeout`. A process with an open inspector is left alone.
+   *
+   * @default 30000
+   */
+  readonly hangTimeout?: number | undefined
+  /**
    * The time in ms for which a worker that a signal has suspended (SIGSTOP, Ctrl-Z) may leave the
    * others without a leader. It counts from when they notice, which takes about 3 s. The worker is
-   * then killed and replaced, with a warning. A worker that is only blocked, or waits at a
-   * breakpoint, is left alone. `Infinity` turns this off.
+   * then killed and replaced, with a warning. `Infinity` turns this off.
    *
    * @default 5000
    */
   readonly stallTimeout?: number | undefined
   /**
-   * Starts each new process beside the one that it replaces, and stops the old one only when the
-   * new one is ready and has run for `minUptime`. So even a single worker refuses no connection. If
-   * the new process dies or does not become ready, `restart` rejects, and the old one goes on.
+   * The time in ms for which a new process must run after it has become ready, before the process
+   * that it replaces is stopped. A release that crashes sooner is not deployed.
    *
-   * Both processes have the same `NODE_APP_INSTANCE`, and both take requests and jobs meanwhile.
-   * The new one must listen on as many ports as the old one, or call {@link ready}.
-   *
-   * @default false
-   */
-  readonly overlap?: boolean | undefined
-  /**
-   * The time in ms for which a new process must run after it has become ready, before `restart`
-   * goes on. A version that crashes sooner is not deployed to further workers. If you set this
-   * option, `startWorkers` also waits until each worker listens, calls {@link ready} or has run
-   * this long.
-   *
-   * @default 500
+   * @default 3000
    */
   readonly minUptime?: number | undefined
   /**
    * The longest delay in ms before a crashed worker is restarted. The backoff begins at 100 ms and
-   * doubles with each crash in a row, up to this limit. Up to half of each delay is random.
+   * doubles with each crash in a row, up to this limit. Up to half of each delay is random. Crashes
+   * in a row often come from bad jobs or requests, and a long delay would close the port.
    *
-   * @default 30000
+   * @default 50
    */
   readonly maxRestartDelay?: number | undefined
   /**
    * The resident memory (RSS) in bytes above which a process is replaced gracefully, as by
    * `restart`, with a warning. It is checked every second, but no process is replaced in its first
-   * ten seconds. The limit includes the replica's thread, and must be at least 16 MiB. By default
-   * there is none.
+   * ten seconds. The limit includes the replica's thread, and must be at least 16 MiB. A job that
+   * is cut off by this counts it as a crash. By default there is no limit.
    */
   readonly maxMemory?: number | undefined
-  /**
-   * Set this if jobs send requests to their own service. In `close`, a worker then keeps its ports
-   * open while the workers that stop before it still run jobs. It takes no new job meanwhile, so a
-   * request that awaits one is cut off.
-   *
-   * @default false
-   */
-  readonly keepPortsOpen?: boolean | undefined
   /** Aborts the start and stops all workers. Has no effect once `startWorkers` has resolved. */
   readonly signal?: AbortSignal | undefined
 }
@@ -148,29 +149,29 @@ export interface Program {
   readonly args: readonly string[]
   readonly execArgv: readonly string[]
   readonly env: Readonly<Record<string, string | undefined>>
-  /** Returns the variables that an env file adds, for one new process. It may throw. */
-  readonly readEnvFile?: (() => Program['env']) | undefined
+  /** Returns the variables that the env file adds, for one new process. It may throw. */
+  readonly readEnvFile: () => Program['env']
   readonly cwd: string | undefined
-  readonly stopMs: number
-  readonly uptimeMsMin: number | undefined
-  readonly restartDelayMsMax: number
-  readonly memoryBytesMax: number | undefined
 }
 
-export interface CheckedWorkers {
+/** The settings of the supervisor. */
+export interface Settings {
   readonly workers: number
-  readonly program: Program
+  readonly stopMs: number
+  /** `undefined` unless the user has chosen one. */
+  readonly drainMs: number | undefined
   readonly readyMs: number
-  readonly stallMs: number
-  readonly overlaps: boolean
-  readonly keepsPorts: boolean
-  /** This and the next four are set only by the flags of `vivarium start`. */
-  readonly waitsForReady: boolean
-  readonly hasStrictPorts: boolean
-  readonly needsSamePorts: boolean
-  readonly drainMs: number
   readonly hangMs: number
+  readonly stallMs: number
+  readonly uptimeMsMin: number
+  readonly restartDelayMsMax: number
+  readonly memoryBytesMax: number | undefined
   readonly signal: AbortSignal | undefined
+}
+
+export interface CheckedWorkers extends Settings {
+  readonly program: Program
+  readonly envFile: EnvFile
 }
 
 const NAMES: OptionSet<WorkersOptions> = {
@@ -185,22 +186,23 @@ const NAMES: OptionSet<WorkersOptions> = {
   readyTimeout: true,
   stallTimeout: true,
   cwd: true,
-  overlap: true,
+  dotenv: true,
+  drainTimeout: true,
+  hangTimeout: true,
   minUptime: true,
   maxRestartDelay: true,
   maxMemory: true,
-  keepPortsOpen: true,
   signal: true,
 }
 export const WORKERS_MAX = 1024
 /** A smaller limit is a number of megabytes or kilobytes by mistake. */
 export const MEMORY_BYTES_MIN: number = 16 * 2 ** 20
-const RESTART_DELAY_MS_MAX = 30_000
+/** A shorter time is a number of seconds by mistake, and would kill healthy workers. */
+export const HANG_MS_MIN = 1000
+/** A directory admits 255 processes. That leaves room for a reload, and for commands. */
+const DEFAULT_WORKERS_MAX = 250
 const FILE_URL = /^file:\/\//i
 const SIZE_MAX = 99
-const STOP_MS = 10_000
-const READY_MS = 60_000
-const STALL_MS = 5000
 /** The longest delay of a timer. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1
 
@@ -211,38 +213,34 @@ export function checkWorkersOptions(options: unknown): CheckedWorkers {
   }
   checkOptions(options as WorkersOptions, NAMES)
   const given: { readonly [Name in keyof WorkersOptions]?: unknown } = options
-  const size = checkInteger('size', given.size ?? 1, SIZE_MAX)
-  const env = checkEnv(given.env ?? {})
-  const setsSize = (given.dir ?? given.size) !== undefined
-  const stopMs = given.stopTimeout ?? STOP_MS
-  checkDuration('stopTimeout', stopMs, 0, TIMEOUT_MS_MAX)
-  const readyMs = given.readyTimeout ?? READY_MS
-  checkDuration('readyTimeout', readyMs, 1, TIMEOUT_MS_MAX)
-  const stallMs = given.stallTimeout ?? STALL_MS
-  if (stallMs !== Infinity) checkDuration('stallTimeout', stallMs, 0, TIMEOUT_MS_MAX)
-  const { overlap, minUptime, maxMemory, maxRestartDelay = RESTART_DELAY_MS_MAX } = given
-  checkBoolean('overlap', overlap)
-  checkBoolean('keepPortsOpen', given.keepPortsOpen)
-  if (minUptime !== undefined) checkDuration('minUptime', minUptime, 0, TIMEOUT_MS_MAX)
-  checkDuration('maxRestartDelay', maxRestartDelay, 0, TIMEOUT_MS_MAX)
-  const cwd = given.cwd === undefined ? undefined : resolve(checkText('cwd', given.cwd))
   checkSignal(given.signal)
+  const size = checkInteger('size', given.size ?? 1, SIZE_MAX)
+  const env = {
+    ...checkEnv(given.env ?? {}),
+    ...(given.dir !== undefined && { VIVARIUM_DIR: resolve(checkText('dir', given.dir)) }),
+    ...((given.dir ?? given.size) !== undefined && { VIVARIUM_SIZE: String(size) }),
+  }
+  const cwd = given.cwd === undefined ? linkTo(given.exec) : resolve(checkText('cwd', given.cwd))
+  const dotenv = given.dotenv === undefined ? undefined : checkText('dotenv', given.dotenv)
+  const envFile = new EnvFile(cwd ?? resolve(), dotenv)
+  const workers = Math.max(
+    Math.min(availableParallelism(), DEFAULT_WORKERS_MAX),
+    sizeIn({ ...process.env, ...envFile.read(), ...env }),
+  )
+  const limitOf = (name: 'hangTimeout' | 'stallTimeout', minMs: number): number | undefined =>
+    given[name] === Infinity ? Infinity : optionalDuration(name, given[name], minMs)
   return {
-    workers: checkInteger(
-      'workers',
-      given.workers ?? (setsSize ? size : sizeIn({ ...process.env, ...env })),
-      WORKERS_MAX,
-    ),
-    readyMs: Number(readyMs),
-    stallMs: Number(stallMs),
-    overlaps: overlap === true,
-    keepsPorts: given.keepPortsOpen === true,
-    waitsForReady: false,
-    hasStrictPorts: false,
-    needsSamePorts: false,
-    drainMs: 0,
-    hangMs: Infinity,
+    workers: checkInteger('workers', given.workers ?? workers, WORKERS_MAX),
+    stopMs: optionalDuration('stopTimeout', given.stopTimeout, 0) ?? 10_000,
+    drainMs: optionalDuration('drainTimeout', given.drainTimeout, 0),
+    readyMs: optionalDuration('readyTimeout', given.readyTimeout, 1) ?? 60_000,
+    hangMs: limitOf('hangTimeout', HANG_MS_MIN) ?? 30_000,
+    stallMs: limitOf('stallTimeout', 0) ?? 5000,
+    uptimeMsMin: optionalDuration('minUptime', given.minUptime, 0) ?? 3000,
+    restartDelayMsMax: optionalDuration('maxRestartDelay', given.maxRestartDelay, 0) ?? 50,
+    memoryBytesMax: checkMemory(given.maxMemory),
     signal: given.signal,
+    envFile,
     program: {
       exec: checkExec(given.exec, cwd),
       isRelative:
@@ -250,17 +248,24 @@ export function checkWorkersOptions(options: unknown): CheckedWorkers {
       cwd,
       args: checkStrings('args', given.args ?? []),
       execArgv: checkStrings('execArgv', given.execArgv ?? withoutInlineCode(process.execArgv)),
-      env: {
-        ...env,
-        ...(given.dir !== undefined && { VIVARIUM_DIR: resolve(checkText('dir', given.dir)) }),
-        ...(setsSize && { VIVARIUM_SIZE: String(size) }),
-      },
-      stopMs: Number(stopMs),
-      uptimeMsMin: minUptime === undefined ? undefined : Number(minUptime),
-      restartDelayMsMax: Number(maxRestartDelay),
-      memoryBytesMax: checkMemory(maxMemory),
+      env,
+      readEnvFile: () => envFile.readForProcess(),
     },
   }
+}
+
+export function optionalDuration(name: string, ms: unknown, minMs: number): number | undefined {
+  if (ms === undefined) return undefined
+  checkDuration(name, ms, minMs, TIMEOUT_MS_MAX)
+  return Number(ms)
+}
+
+/**
+ * Returns the link through which this process has entered its directory, if `exec` is behind it.
+ */
+function linkTo(exec: unknown): string | undefined {
+  const link = namedWorkingDirectory()
+  return link !== realPathOf('.') && isInside(link, checkExec(exec, link)) ? link : undefined
 }
 
 function checkMemory(bytes: unknown): number | undefined {
@@ -271,7 +276,7 @@ function checkMemory(bytes: unknown): number | undefined {
 }
 
 /** `open` refuses a malformed variable, and names it. */
-export function sizeIn(env: Program['env']): number {
+function sizeIn(env: Program['env']): number {
   return Number(/^[\s'"]*([1-9]\d?)[\s'"]*$/.exec(env['VIVARIUM_SIZE'] ?? '')?.[1] ?? 1)
 }
 

@@ -1,15 +1,18 @@
-/** With `ready`, a program that does not listen on a port can report that it is ready. */
+/** With `ready`, a program says that it has started completely. */
 import { channel } from 'node:diagnostics_channel'
 
 const readyChannel = channel('vivarium:ready')
 
 /**
- * Tells {@link startWorkers} that this worker is ready, so that a rolling restart can continue with
- * the next worker. Call it in the worker's main thread. In other processes it does nothing.
+ * Tells `vivarium start` or {@link startWorkers} that this worker has started. Call it in the main
+ * thread, as the last step of the program's start. Without it, the workers cannot be reloaded. In
+ * other processes, and after the first call, it does nothing. pm2's `process.send('ready')` has the
+ * same effect.
  *
- * A process that listens on its ports is ready without this call, unless it runs under
- * `vivarium start --wait-ready`. A restart waits for a port or for this call only if earlier
- * processes have listened or called it. So a new version that no longer listens must call it.
+ * The call reports what the process offers: the addresses on which it listens, its queue workers,
+ * schedules, singletons and shards, and the data that it has opened. A `listen` that is under way
+ * is awaited. The process must keep all of that, and a reload demands it of the next process. So
+ * start what comes and goes, or has another name in each process, after this call.
  */
 export function ready(): void {
   readyChannel.publish(undefined)

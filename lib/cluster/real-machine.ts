@@ -3,7 +3,6 @@ import { randomInt } from 'node:crypto'
 import { clearTimeout, performance, setInterval, setTimeout } from '../shell/time/real-time.js'
 import type { Timer } from '../shell/time/real-time.js'
 import type { Launcher } from './launcher.js'
-import { overlapWarning } from './overlap-memory.js'
 import { stoppedAmong } from './stopped-processes.js'
 import type { Cancel, Machine } from './supervisor/machine.js'
 
@@ -13,9 +12,9 @@ export function realMachine(launcher: Launcher): Machine {
     after: (delayMs, run) => cancelOf(setTimeout(run, delayMs)),
     every: (intervalMs, run) => cancelOf(setInterval(run, intervalMs).unref()),
     randomBetween: (min, max) => randomInt(min, max + 1),
-    launch: (number, events) => launcher.launch(number, events),
+    release: () => launcher.release,
+    launch: (start, events) => launcher.launch(start, events),
     stoppedAmong,
-    overlapWarning,
   }
 }
 

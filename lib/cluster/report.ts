@@ -1,20 +1,6 @@
-/**
- * The reports that a worker sends to its primary process about its replica. The application may
- * send its own messages over the same channel.
- */
+/** The report that a worker sends to its primary process. It is also the worker's heartbeat. */
 import type { Status } from '../app/session/handle.js'
-
-export interface OpenedData {
-  /** The directory, or the connect string. */
-  readonly place: string
-  /** The ensemble's id, with a client's chroot; `undefined` if the server does not tell it. */
-  readonly id: string | undefined
-  /**
-   * Only for a client: the names of the environment variables that share text with its connect
-   * string.
-   */
-  readonly variables?: readonly string[] | undefined
-}
+import type { RunningWork } from '../app/session/lifecycle/supervision.js'
 
 export interface Report {
   /** The id of the replica; 0 while there is none. */
@@ -40,37 +26,30 @@ export interface Report {
   readonly votersInSync: readonly number[] | undefined
   /** The reason why the replica has failed permanently. */
   readonly failure?: string | undefined
-  /**
-   * True if the program has called `ready`. A process can serve without that call: see
-   * `SupervisedProcess.serves`.
-   */
-  readonly serves?: boolean | undefined
-  /** The number of shared servers whose `listen` was called before `ready`. */
-  readonly listensBeforeReady?: number | undefined
-  /** True once the program has background work, such as a queue's worker, and its loop has run. */
-  readonly takesJobs?: boolean | undefined
-  /** The names of its consumers, schedules, singletons and shards. */
-  readonly work?: readonly string[] | undefined
-  /** The state of its client's session, if it has one and no replica. */
-  readonly clientState?: string | undefined
-  /** The data that the program has opened, in that order. */
-  readonly data?: readonly OpenedData[] | undefined
-  /** Why the process has refused to found an ensemble. */
-  readonly objection?: string | undefined
-  /** The data directories that the program has joined. */
-  readonly directories?: readonly string[] | undefined
-  /** True once the worker has got the order `ping`. */
-  readonly isPinged?: boolean | undefined
-  /** True once a shutdown has finished the requests that were running. */
-  readonly haveRequestsEnded?: boolean | undefined
-  /** The resident memory with which the process has exceeded `maxMemory`. */
-  readonly excessiveBytes?: number | undefined
   /** The uncaught exception that ends the process, with its stack. */
   readonly exception?: string | undefined
+  /** The number of the latest order `ping`. */
+  readonly ping?: number | undefined
+  readonly residentBytes?: number | undefined
+  /** The longest recent delay of the event loop. */
+  readonly delayMs?: number | undefined
+  /** True if the inspector is open, so that a breakpoint may block the process. */
+  readonly isDebugged?: boolean | undefined
+  /** Set once a shutdown has begun. */
+  readonly shutdown?: ShutdownReport | undefined
 }
 
-interface ReportMessage {
-  readonly vivarium: Report
+export interface ShutdownReport {
+  /** What the process is still doing. */
+  readonly running: RunningWork
+  /** What the shutdown has given up so far. */
+  readonly cutOff: RunningWork
+  /** The time that the shutdown may still take by its own timeouts. */
+  readonly restMs: number
+  /** `undefined` if the process has no archive, or has made its last save. */
+  readonly lastSave: 'due' | 'running' | 'failed' | undefined
+  /** True in the report that is sent at the exit. */
+  readonly isFinal: boolean
 }
 
 export const NO_REPLICA: Report = {
@@ -97,16 +76,6 @@ export function reportOf(status: Status): Report {
     voters: voters.length,
     votersInSync: leader === id ? inSync.map((peer) => peer.id) : undefined,
   }
-}
-
-export function messageOf(report: Report): ReportMessage {
-  return { vivarium: report }
-}
-
-/** Returns the report in a message; `undefined` for a message of the application. */
-export function reportIn(message: unknown): Report | undefined {
-  const isReport = typeof message === 'object' && message !== null && 'vivarium' in message
-  return isReport ? (message as ReportMessage).vivarium : undefined
 }
 
 /**

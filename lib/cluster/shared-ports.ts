@@ -6,6 +6,7 @@ import type { ChildProcess, SendHandle } from 'node:child_process'
 import { getSystemErrorName } from 'node:util'
 import { SOCKET_PATH_BYTES_MAX } from '../core/base/limits.js'
 import { HAS_UNIX_SOCKETS } from '../shell/platform/system.js'
+import { portName } from './offers.js'
 import { realPlaceOf } from './release-links.js'
 import { isSocketReachable, listenAtSocket, releaseSocket } from './shared-sockets.js'
 import type { Connection } from './shared-sockets.js'
@@ -31,7 +32,7 @@ export interface ClusterMessage {
   readonly writableAll?: unknown
 }
 
-export type PortEvents = Pick<ProcessEvents, 'onConnection' | 'onListenError' | 'onWarning'>
+export type PortEvents = Pick<ProcessEvents, 'onWarning'>
 
 /** One listening socket. Node closes it when the last worker leaves. */
 export interface Port {
@@ -85,7 +86,7 @@ export function trackPorts(child: ChildProcess, events: PortEvents): void {
       unanswered.delete(ack)
       const name = nameOf(request)
       if (!errno) enter(key, child, request, events, askedPaths.get(request))
-      else if (name !== undefined) events.onListenError(name, codeOf(errno))
+      else if (name !== undefined) events.onWarning(`cannot listen on ${name} (${codeOf(errno)})`)
     }
     return Reflect.apply(send, undefined, args) as boolean
   }
@@ -125,9 +126,10 @@ export function portOf(key: unknown): Port | undefined {
   return ports.get(key)
 }
 
-/** Returns the ports at which clients can reach that worker. */
-export function portsOf(child: ChildProcess): Port[] {
-  return [...ports.values()].filter((port) => port.workers.has(child) && isReachable(port, child))
+/** Returns the names of the ports and sockets at which clients can reach that worker. */
+export function addressesOf(child: ChildProcess): string[] {
+  const own = [...ports.values()].filter((port) => port.workers.has(child))
+  return own.flatMap((port) => (isReachable(port, child) && port.name) || [])
 }
 
 function isReachable({ path, askedPaths }: Port, child: ChildProcess): boolean {
@@ -147,7 +149,6 @@ function enter(
   events: PortEvents,
   askedPath: string | undefined,
 ): void {
-  if (!ports.has(key)) warnOfOtherHost(child, request, events)
   const port: Port = ports.get(key) ?? {
     workers: new Set(),
     askedPaths: new WeakMap(),
@@ -159,24 +160,12 @@ function enter(
   if (askedPath !== undefined) port.askedPaths.set(child, askedPath)
   ports.set(key, port)
   if (port.path !== undefined && !isSocketReachable(port.path))
-    events.onListenError(port.name!, 'its file is gone')
+    events.onWarning(`cannot listen on ${port.name} (its file is gone)`)
   const differs = (option: 'readableAll' | 'writableAll'): boolean =>
     Boolean(request[option]) !== Boolean(port.request[option])
   if (port.path !== undefined && (differs('readableAll') || differs('writableAll')))
     events.onWarning(
       `asks for another readableAll or writableAll of ${port.name}, which only the next start of the service will use`,
-    )
-}
-
-/** A port's name has no host, so no other check notices that clients lose the former address. */
-function warnOfOtherHost(child: ChildProcess, request: ClusterMessage, events: PortEvents): void {
-  const name = nameOf(request)
-  const same = [...ports.values()].filter((port) => name !== undefined && port.name === name)
-  if (same[0] === undefined || same.some(({ workers }) => workers.has(child))) return
-  const [host, former] = [request.address, same[0].request.address]
-  if (host !== former)
-    events.onWarning(
-      `listens on ${name} of ${String(host)}, whereas other processes have ${String(former)}`,
     )
 }
 
@@ -195,8 +184,7 @@ function codeOf(errno: unknown): string {
 
 function nameOf({ address, addressType, port }: ClusterMessage): string | undefined {
   if (addressType === -1) return `the socket ${String(address)}`
-  if (!(Number(port) > 0)) return undefined
-  return `${typeof addressType === 'string' ? 'UDP ' : ''}port ${Number(port)}`
+  return portName(port, address, typeof addressType === 'string')
 }
 
 /** The name of an abstract socket contains a null byte. */

@@ -1,56 +1,123 @@
-/** Keeps a new process of a running service from starting on empty data. */
+/**
+ * Records the data that a worker opens, and keeps a new process on the data of its service: it must
+ * open that of its predecessor before any other. The process itself checks this, because it could
+ * accept requests and writes before the primary learns of the mistake.
+ */
 import { existsSync } from 'node:fs'
-import { resolve } from 'node:path'
+import type { ReplicaMessage } from '../app/join/join.js'
+import type { OpenReplica } from '../app/join/replica-handle.js'
+import type { Coordinator } from '../app/session/coordinator.js'
+import type { Session } from '../app/session/session.js'
 import { ZooKeeperError } from '../core/protocol/zookeeper-error.js'
 import { hasDatabase } from '../shell/directory/directory-link.js'
-import { setTimeout } from '../shell/time/real-time.js'
 import type { DataGuard } from './messages.js'
+import { dataBeyond } from './offers.js'
+import type { OpenedData } from './offers.js'
 import { realPathOf } from './release-links.js'
-import type { WorkerReporter } from './worker-reporter.js'
+import { NO_REPLICA, reportOf } from './report.js'
+import type { Report } from './report.js'
 
-/** The program may be about to open its former data. */
-const WAIT_MS = 3000
-const CHECK_MS = 20
-
-let joinsInProgress = 0
-
-/** Counts a join that has passed its check, until the returned function is called. */
-export function beginJoin(): () => void {
-  joinsInProgress += 1
-  return () => (joinsInProgress -= 1)
+/** The message of `vivarium:client`: `open` has made this process a client. */
+export interface ClientMessage {
+  readonly session: Coordinator
+  readonly data: Omit<OpenedData, 'isDirectory'>
 }
 
-/**
- * A process may add a new ensemble once it has opened as much data as the former one.
- *
- * @throws ZooKeeperError `FOREIGN_CLUSTER`. The primary also kills the process, because its program
- *   may catch the error.
- */
-export async function checkFounding(
-  dir: string,
-  guard: DataGuard,
-  reporter: Pick<WorkerReporter, 'data' | 'set'>,
-): Promise<void> {
-  const path = realPathOf(dir)
-  if (guard.unused.includes(path) || (existsSync(path) && hasDatabase(path))) return
-  if (isClientsAddition(path, guard)) return
-  for (let waitedMs = 0; waitedMs < WAIT_MS;) {
-    if (reporter.data.length >= guard.places.length) return
-    await new Promise((wake) => setTimeout(wake, CHECK_MS))
-    // With a large state or on a busy machine, a join can take any time.
-    if (joinsInProgress === 0) waitedMs += CHECK_MS
+export class WorkerData {
+  opened: readonly OpenedData[] = []
+  readonly #guard: DataGuard
+  readonly #refuse: (error: ZooKeeperError) => void
+  /** A directory counts from the beginning of its `join`, because joins end in any order. */
+  readonly #begun = new Set<string>()
+  readonly #watched = new WeakSet<object>()
+  #sessions: Session[] = []
+  #clients: Coordinator[] = []
+  #failure: string | undefined
+
+  /** @param refuse Ends the process. */
+  constructor(guard: DataGuard, refuse: (error: ZooKeeperError) => void) {
+    this.#guard = guard
+    this.#refuse = refuse
   }
-  const objection = `it would start with empty data in ${path}, whereas the former process had ${guard.places.join(' and ')}. Check the directory and the variables that the program gives to open. To add a directory, open the former data first`
-  reporter.set({ objection })
-  throw new ZooKeeperError('FOREIGN_CLUSTER', `this worker is stopped, because ${objection}`)
-}
 
-/**
- * A client may add a directory before it connects. But a program also falls back to a directory if
- * it has lost the variable with its connect string, and `open` then takes its default one.
- */
-function isClientsAddition(path: string, { clientVariables }: DataGuard): boolean {
-  const { env } = process
-  const isDefault = path === realPathOf(resolve(env['VIVARIUM_DIR'] || 'data'))
-  return !isDefault && clientVariables?.every((name) => env[name]?.trim()) === true
+  /** The open sessions of this worker's replicas and clients. */
+  get sessions(): Coordinator[] {
+    this.#forgetEnded()
+    return [...this.#sessions, ...this.#clients]
+  }
+
+  /** The state of the newest replica, or else of the newest client. */
+  report(): Report {
+    this.#forgetEnded()
+    const newest = this.#sessions.at(-1)
+    if (newest !== undefined)
+      return { ...reportOf(newest.replica.status()), failure: this.#failure }
+    const inSync = this.#clients.at(-1)?.state === 'connected'
+    return { ...NO_REPLICA, inSync, failure: this.#failure }
+  }
+
+  /** Lets the replicas rescue deleted files at once. */
+  beginDrain(): void {
+    for (const { replica } of this.#sessions) (replica as OpenReplica).beginDrain()
+  }
+
+  beforeJoin(dir: string, mayFound: boolean): void {
+    const place = realPathOf(dir)
+    if (mayFound && !(existsSync(place) && hasDatabase(place))) {
+      const action = `it would start with empty data in ${place}`
+      // A running replica puts its deleted files back.
+      if (this.#guard.inUse.includes(place))
+        this.#stop(`${action}, whereas other processes still have that directory's data`)
+      this.#check({ place, id: undefined, isDirectory: true }, action)
+    }
+    this.#begun.add(place)
+  }
+
+  joined({ replica, session }: ReplicaMessage, onChange: () => void): void {
+    const place = (replica as OpenReplica).directory
+    this.#add({ place, id: replica.status().clusterId || undefined, isDirectory: true })
+    this.#sessions.push(session)
+    // The program has called `join` again, so forget the failure of its previous replica.
+    this.#failure = undefined
+    session.on('state', (state, error) => {
+      if (state !== 'failed') return
+      this.#failure = replica.status().error?.message ?? String(error)
+      onChange()
+    })
+    // Several sessions can share one replica.
+    if (!this.#watched.has(replica)) replica.on('quorum', onChange)
+    this.#watched.add(replica)
+  }
+
+  connected({ session, data }: ClientMessage): void {
+    this.#add({ ...data, isDirectory: false })
+    this.#clients.push(session)
+  }
+
+  #add(data: OpenedData): void {
+    if (dataBeyond([data], this.opened).length === 0) return
+    this.#check(data, `it has opened ${data.place}`)
+    this.opened = [...this.opened, data]
+  }
+
+  #check(data: OpenedData, action: string): void {
+    // A directory may have been moved, and replaced by a link.
+    const former = this.#guard.former.map((each) =>
+      each.isDirectory ? { ...each, place: realPathOf(each.place) } : each,
+    )
+    const [missing] = dataBeyond(former, this.opened).filter(({ place }) => !this.#begun.has(place))
+    if (missing === undefined || dataBeyond([data], former).length === 0) return
+    this.#stop(
+      `${action}, whereas its predecessor had ${missing.place}. Check the directory and the variables that the program gives to open. To add further data, open the former data first. To move to other data on purpose, reload with --force`,
+    )
+  }
+
+  #stop(reason: string): void {
+    this.#refuse(new ZooKeeperError('FOREIGN_CLUSTER', `this worker is stopped, because ${reason}`))
+  }
+
+  #forgetEnded(): void {
+    this.#sessions = this.#sessions.filter(({ state }) => state !== 'closed' && state !== 'failed')
+    this.#clients = this.#clients.filter(({ endReason }) => endReason === undefined)
+  }
 }

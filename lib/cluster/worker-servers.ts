@@ -1,13 +1,14 @@
 /**
- * Finds and closes the servers whose ports a worker shares. Node's `worker.disconnect()` would
- * close them too, but it resets keep-alive connections that are in use, and closes the IPC channel.
+ * Finds the servers of a worker, counts their requests, and closes them in its default shutdown.
+ * Node's `worker.disconnect()` would close them too, but it resets keep-alive connections that are
+ * in use, and closes the IPC channel.
  */
+import cluster from 'node:cluster'
 import { subscribe } from 'node:diagnostics_channel'
-import type { Server as HttpServer } from 'node:http'
+import { errorMonitor } from 'node:events'
 import type { Server } from 'node:net'
-import { Deferred } from '../app/api/deferred.js'
-import type { Servers } from '../app/shutdown/phases.js'
 import { isHttp, Requests } from '../app/shutdown/requests.js'
+import { portName } from './offers.js'
 import { protectSocket } from './worker-sockets.js'
 
 /** Node publishes each call of `listen` here. */
@@ -15,76 +16,86 @@ const LISTEN = 'tracing:net.server.listen:asyncStart'
 
 interface Listen {
   readonly server: Server
-  readonly options: { readonly exclusive?: boolean; readonly reusePort?: boolean }
+  readonly options: {
+    readonly port?: unknown
+    readonly exclusive?: boolean
+    readonly reusePort?: boolean
+  }
 }
 
-export class WorkerServers implements Servers {
-  /** Resolves with `close`. */
-  readonly closed: Deferred<void> = new Deferred()
-  /** The number of calls of `listen` so far. */
-  listens = 0
-  readonly #requests = new Requests([], { onlyAdded: true })
-  readonly #open = new Set<Server>()
+export class WorkerServers extends Requests {
+  /** The open servers. One whose port the primary does not know has that port's name. */
+  readonly #open = new Map<Server, string | undefined>()
+  /** Each resolves when a call of `listen` has succeeded or failed. */
+  readonly #listens = new Set<Promise<void>>()
   readonly #onClose: () => void
+  #hasSeenListen = false
 
   /** @param onClose Called when a server has closed, before the callback of its `close`. */
   constructor(onClose: () => void) {
+    super(undefined, { closesSockets: true })
     this.#onClose = onClose
-    subscribe(LISTEN, (message) => {
-      const { server, options } = message as Listen
-      if (options.exclusive || options.reusePort) return
-      this.listens += 1
-      server.once('listening', () => this.#add(server))
+    subscribe(LISTEN, (message) => this.#onListen(message as Listen))
+  }
+
+  /** The names of the ports that this process has opened with `exclusive` or `reusePort`. */
+  get unshared(): string[] {
+    return [...this.#open].flatMap(([{ listening }, name]) => (listening && name) || [])
+  }
+
+  /**
+   * Calls `run` when each `listen` so far has succeeded or failed, or at once if none is pending.
+   */
+  afterListens(run: () => void): void {
+    if (this.#listens.size === 0) run()
+    else void Promise.all(this.#listens).then(run)
+  }
+
+  /** The connections of other protocols than HTTP are awaited, but do not count as requests. */
+  override async close(onError: (error: unknown) => void): Promise<void> {
+    const others = [...this.#open.keys()].filter((each) => !isHttp(each) || hasOwnClose(each))
+    const closed = others.map((server) => {
+      this.delete(server)
+      return new Promise((resolve) => server.once('close', resolve).close())
     })
+    await Promise.all([super.close(onError), ...closed, this.#closeHidden()])
   }
 
-  get hasFound(): boolean {
-    return this.#open.size > 0
+  /** Some runtimes do not publish their servers. Only a disconnect closes them there. */
+  async #closeHidden(): Promise<void> {
+    const worker = cluster.worker as (typeof cluster.worker & { state?: string }) | undefined
+    if (this.#hasSeenListen || worker?.state !== 'listening' || !worker.isConnected()) return
+    await new Promise((resolve) => worker.once('disconnect', resolve).disconnect())
   }
 
-  get size(): number {
-    return this.#requests.size
+  #onListen({ server, options }: Listen): void {
+    this.#hasSeenListen = true
+    const events = ['listening', errorMonitor, 'close'] as string[]
+    const settled = new Promise<void>((resolve) => {
+      const onSettled = (): void => {
+        for (const event of events) server.off(event, onSettled)
+        this.#listens.delete(settled)
+        if (server.listening) this.#onListening(server, options)
+        resolve()
+      }
+      // The callback of `listen` may call `ready`, so this listener must come first.
+      for (const event of events) server.prependListener(event, onSettled)
+    })
+    this.#listens.add(settled)
   }
 
-  /** Resolves when all connections have ended, including WebSockets. */
-  async close(onError: (error: unknown) => void): Promise<void> {
-    const servers = [...this.#open]
-    const closed = servers.map((server) => new Promise((resolve) => server.once('close', resolve)))
-    for (const server of servers.filter((each) => !isHttp(each) || hasOwnClose(each))) {
-      this.#requests.delete(server)
-      server.close()
-    }
-    await this.#requests.close(onError)
-    await this.#requests.arrived()
-    for (const server of servers) (server as Partial<HttpServer>).closeIdleConnections?.()
-    await Promise.all(closed)
-    this.closed.resolve()
-  }
-
-  currentEnded(): Promise<void> {
-    return this.#requests.currentEnded()
-  }
-
-  idle(): Promise<void> {
-    return this.#requests.idle()
-  }
-
-  /** The remaining connections end with the process. */
-  destroy(): Promise<void> {
-    return Promise.resolve()
-  }
-
-  #add(server: Server): void {
-    if (!server.listening) return
-    this.#open.add(server)
+  #onListening(server: Server, { port, exclusive, reusePort }: Listen['options']): void {
     const address = server.address()
-    if (typeof address === 'string') protectSocket(address)
-    server.once('close', () => {
+    const isShared = !exclusive && !reusePort
+    const host = typeof address === 'string' ? undefined : address?.address
+    this.#open.set(server, isShared ? undefined : portName(port, host))
+    if (isShared && typeof address === 'string') protectSocket(address)
+    server.prependOnceListener('close', () => {
       this.#open.delete(server)
-      this.#requests.delete(server)
+      this.delete(server)
       this.#onClose()
     })
-    if (isHttp(server)) this.#requests.add(server)
+    if (isHttp(server)) this.add(server)
   }
 }
 

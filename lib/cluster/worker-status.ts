@@ -2,13 +2,11 @@
 import type { Status } from '../app/session/handle.js'
 
 /**
- * The state of a worker. A worker is ready when its replica is in sync. If earlier processes
- * listened on a port or called {@link ready}, the new one must do so too.
+ * The state of a worker.
  *
- * - `starting`: the process runs, but is not ready. That includes a healthy process whose replica
- *   has lost its leader, and one that has closed its channel to the primary, or its last port
- *   without taking jobs.
- * - `ready`: the process is ready.
+ * - `starting`: the process runs, but its program has not called {@link ready}. A process also
+ *   returns to this state while it has no leader, or lacks something that its worker has offered.
+ * - `ready`: the program has called {@link ready}, and the process offers what it did then.
  * - `stopping`: the process was told to exit.
  * - `waiting`: the process has exited unexpectedly, and will be restarted after a backoff delay.
  * - `stopped`: the process has exited, and will not be restarted.
@@ -35,8 +33,8 @@ export interface WorkerStatus {
   /** True if the ensemble's leader is in this process. */
   readonly leads: boolean
   /**
-   * The number of unexpected exits in a row. The count starts again after the worker was ready for
-   * ten seconds, or a longer `minUptime`, and at a `restart`.
+   * The number of unexpected exits in a row. The count starts again after a process has run for ten
+   * seconds, or a longer `minUptime`, and at a `restart`.
    */
   readonly failures: number
   /**
@@ -55,8 +53,7 @@ export interface Death {
   /** The signal that has terminated the process, such as `SIGKILL`; otherwise `null`. */
   readonly signal: string | null
   /**
-   * Why the process could not be started, why its replica has failed, or why it was killed while it
-   * was suspended.
+   * Why the process could not be started, why its replica has failed, or why it was killed.
    */
   readonly error?: Error
 }

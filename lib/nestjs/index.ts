@@ -26,7 +26,7 @@ export type VivariumModuleOptions = OpenOptions & {
    * The time in ms that running requests and jobs get to finish in `app.close()`. After it, the
    * signals of remaining jobs are aborted.
    *
-   * @default 7000
+   * @default 7000. In a worker, it follows `stopTimeout` (`vivarium start --stop-timeout`).
    */
   readonly shutdownTimeout?: number | undefined
   /**

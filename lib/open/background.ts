@@ -46,12 +46,8 @@ export function inBackground(service: OpenService, context: ErrorContext, work: 
   log.debug('%s %s: background work starts', context.kind, context.name)
   const stopping = new AbortController()
   const jobs = service.session.jobs.all
-  jobs.unawaitedWork += 1
   const running = retryWithBackoff(service, context, stopping.signal, work)
-  void running.then(() => {
-    log.debug('%s %s: background work has ended', context.kind, context.name)
-    jobs.unawaitedWork -= 1
-  })
+  void running.then(() => log.debug('%s %s: background work has ended', context.kind, context.name))
   const stop = (): Promise<void> => jobs.calls.outcomeOf(context, end(), () => Promise.resolve())
   const end = async (): Promise<void> => {
     log.debug('%s %s: stop() waits for the running work', context.kind, context.name)

@@ -3,8 +3,7 @@
  * or a cluster's primary.
  */
 import type { Worker } from 'node:cluster'
-import { codeOf, reasonOf } from '../../core/base/kind.js'
-import { DRAINED } from '../api/refusal.js'
+import { codeOf } from '../../core/base/kind.js'
 import { warnOnce } from '../api/warning.js'
 import { setImmediate, setTimeout } from '../../shell/time/real-time.js'
 
@@ -15,13 +14,11 @@ const OWN_SIGNAL_MS = 100
 
 /**
  * Passes the exceptions and rejections that would end the process to `onFailure` instead. It is no
- * failure if the drain ends a loop that asks for new work, such as one around `campaign`.
+ * failure if a timer or a loop of the program meets a session that the shutdown has closed.
  */
 export function tolerateUncaughtErrors(onFailure: (error: unknown) => void): void {
   const onError = (error: unknown): void => {
-    // The error may come from another copy of this package, so its text identifies it.
-    const isDrained = codeOf(error) === DRAINED.code && reasonOf(error).includes(DRAINED.message)
-    if (!isDrained) onFailure(error)
+    if (codeOf(error) !== 'SESSION_CLOSED') onFailure(error)
   }
   process.on('uncaughtException', onError)
   // Without this flag, Bun exits at an unhandled rejection, and does not emit that event.

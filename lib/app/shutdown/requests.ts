@@ -3,7 +3,6 @@
  * request.
  */
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
-import type { EventEmitter } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Http2Session } from 'node:http2'
 import { Server } from 'node:net'
@@ -43,8 +42,6 @@ interface RequestStart {
 interface RequestsOptions {
   /** Makes `destroy` also close upgraded connections. */
   readonly closesSockets?: boolean | undefined
-  /** Leaves other servers open even if they have the same handler. */
-  readonly onlyAdded?: boolean
 }
 
 export class Requests {
@@ -57,7 +54,6 @@ export class Requests {
    * request.
    */
   readonly #coversAll: boolean
-  readonly #onlyAdded: boolean
   readonly #servers = new Set<Server>()
   readonly #closers: (() => unknown)[] = []
   /** The newest unfinished response of each HTTP/1 connection. */
@@ -85,7 +81,6 @@ export class Requests {
     const all = given === undefined ? [] : [given].flat()
     all.forEach(checkClosable)
     this.#coversAll = given === undefined
-    this.#onlyAdded = options.onlyAdded === true
     this.#connections = new Connections(
       (server) => isHttp1(server) && this.#covers(server),
       // A pipelined response that waits behind another one emits nothing if its connection breaks.
@@ -148,18 +143,6 @@ export class Requests {
     }
   }
 
-  /** Before `close`: resolves when the present requests and HTTP/2 sessions have ended. */
-  async currentEnded(): Promise<void> {
-    // An idle session would never end. Its client can connect again.
-    for (const session of this.#others) (session as Http2Session).close()
-    const closed = (emitter: EventEmitter): Promise<unknown> =>
-      new Promise((resolve) => emitter.once('close', resolve))
-    await Promise.all([
-      ...Array.from(this.#responses, (pair) => Promise.race(pair.map(closed))),
-      ...Array.from(this.#others, (session) => closed(session as Http2Session)),
-    ])
-  }
-
   /**
    * Destroys the remaining HTTP connections, so that they cannot block a framework's own `close`.
    */
@@ -200,8 +183,7 @@ export class Requests {
   }
 
   #covers(server: Server): boolean {
-    if (this.#servers.has(server) || this.#coversAll) return true
-    return !this.#onlyAdded && this.#sharesHandler(server)
+    return this.#servers.has(server) || this.#coversAll || this.#sharesHandler(server)
   }
 
   readonly #onRequestStart = (message: unknown): void => {

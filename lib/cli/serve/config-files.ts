@@ -2,27 +2,21 @@
  * Reads the small files that configure `vivarium serve`: settings, secrets, tokens and passwords.
  * It tolerates what editors add, such as a byte order mark or a final line break.
  */
-import { closeSync, openSync, readSync } from 'node:fs'
-import { NOT_UTF8, decodeUserText } from '../../app/api/user-text.js'
+import { readSettingsFile, readSettingsText } from '../../app/api/settings-file.js'
 import { normalizeSecret } from '../../app/join/secret.js'
-import { reasonOf } from '../../core/base/kind.js'
 import { failureOf, usageFailure } from '../failure.js'
 import { parseLoginFile } from './login-file.js'
 import { isPublicFile } from './public-file.js'
 
-const FILE_MIB_MAX = 4
-
 /** @throws Failure if the file cannot be read, is too large, or is not text. */
 export function readText(path: string): string {
-  const text = decodeUserText(readBytes(path))
-  if (text === undefined) throw usageFailure(`${path} ${NOT_UTF8}`)
-  return text
+  return readSettingsText(path, usageFailure)
 }
 
 /** Reads the secret that the members of an ensemble share. It may be text or random bytes. */
 export function readSecret(path: string | undefined): Uint8Array | undefined {
   if (path === undefined) return undefined
-  const bytes = readBytes(path)
+  const bytes = readSettingsFile(path, usageFailure)
   checkNotPublic(path, 'the secret')
   return normalizeSecret(`the secret in ${path}`, bytes)
 }
@@ -56,26 +50,4 @@ function checkNotPublic(path: string, content: string): void {
   throw usageFailure(
     `every user of this machine can read ${content} in ${path}: run chmod o-r on it`,
   )
-}
-
-/**
- * Reads no more than the limit. `readFileSync` has none, and would fill the memory with
- * `--secret-file /dev/urandom`.
- */
-function readBytes(path: string): Buffer {
-  const bytes = Buffer.allocUnsafe(FILE_MIB_MAX * 2 ** 20 + 1)
-  let length = 0
-  try {
-    const file = openSync(path, 'r')
-    try {
-      for (let count = 1; count > 0 && length < bytes.length; length += count)
-        count = readSync(file, bytes, length, bytes.length - length, null)
-    } finally {
-      closeSync(file)
-    }
-  } catch (error) {
-    throw usageFailure(`${path} cannot be read: ${reasonOf(error)}`)
-  }
-  if (length < bytes.length) return bytes.subarray(0, length)
-  throw usageFailure(`${path} is larger than ${FILE_MIB_MAX} MiB, the limit for a file of settings`)
 }

@@ -4,16 +4,23 @@
  * If the sides share one, each ignores fields that it does not know.
  */
 import type { Socket } from 'node:net'
+import type { ChangeOptions } from '../../cluster/supervisor/change.js'
 import type { WorkerHealth } from '../../cluster/supervisor/health.js'
 import { PROTOCOL_RANGE } from '../../core/protocol/upgrade.js'
 import type { ProtocolRange } from '../../core/protocol/upgrade.js'
 
 const LINE_UNITS_MAX = 2 ** 24
 
-export type ChangeRequest = { readonly drainMs?: number | undefined } & (
-  | { readonly command: 'reload' }
-  | { readonly command: 'scale'; readonly workers: number }
-)
+export type ChangeRequest = Pick<ChangeOptions, 'drainMs' | 'readyMs'> &
+  (
+    | {
+        readonly command: 'reload'
+        readonly force?: boolean
+        /** The working directory of the command, which may show the release that it means. */
+        readonly folder?: string
+      }
+    | { readonly command: 'scale'; readonly workers: number }
+  )
 
 export type ControlRequest = ChangeRequest | { readonly command: 'workers' }
 
@@ -22,8 +29,6 @@ export interface Listing {
   readonly workers: readonly WorkerHealth[]
   /** True until all workers have started. */
   readonly isStarting: boolean
-  /** Why the next reload is at risk. */
-  readonly warning?: string | undefined
 }
 
 /** Any number of notes, and then a result, a listing or an error. */

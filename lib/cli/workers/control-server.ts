@@ -5,8 +5,9 @@ import { ignoring } from '../../app/api/ignored-errors.js'
 import { settlesWithin } from '../../app/shutdown/phases.js'
 import { listenForControl } from '../../cluster/control-socket.js'
 import type { ControlSocket } from '../../cluster/control-socket.js'
-import type { Workers } from '../../cluster/index.js'
+import type { Workers, WorkerStatus } from '../../cluster/index.js'
 import { realPathOf } from '../../cluster/release-links.js'
+import { FailedStops } from '../../cluster/supervisor/change.js'
 import { reasonOf } from '../../core/base/kind.js'
 import { releaseErrorOf } from '../../core/protocol/upgrade.js'
 import type { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
@@ -29,8 +30,6 @@ export interface Service {
   /** Resolves when all workers have started, or the start has failed. */
   readonly startEnded: Promise<unknown>
   readonly readyMs: number
-  /** Returns the warnings that each reload repeats. */
-  readonly warnings: () => readonly string[]
 }
 
 /**
@@ -88,7 +87,7 @@ function refuse(request: ControlRequest, socket: Socket, { code, message }: ZooK
 
 function listingOf({ name, workers: { supervisor } }: Service): Listing {
   const { isStarting } = supervisor
-  return { name, workers: supervisor.health(), isStarting, warning: supervisor.overlapWarning() }
+  return { name, workers: supervisor.health(), isStarting }
 }
 
 /** A change needs to know the data and the ports of the first processes. */
@@ -111,12 +110,18 @@ async function carryOut(
   service: Service,
   output: Output,
 ): Promise<void> {
-  const { command, drainMs } = request
-  const { workers, exec, warnings } = service
+  const { command } = request
+  const { workers, exec } = service
   const { supervisor } = workers
   const since = Date.now()
   const tell = (note: string): void => send(socket, { note })
-  const onWorker = progressListener(() => workers.status(), tell)
+  const showProgress = progressListener(() => workers.status(), tell)
+  const before = new Set(workers.status().map(({ pid }) => pid))
+  let hasLaunched = false
+  const onWorker = (status: WorkerStatus): void => {
+    hasLaunched ||= status.pid !== undefined && !before.has(status.pid)
+    showProgress(status)
+  }
   const program = realPathOf(exec)
   const cutOff: string[] = []
   workers.on('worker', onWorker)
@@ -131,15 +136,13 @@ async function carryOut(
     await awaitStart(service, tell)
     if (command === 'reload') {
       tell(`deploying ${program}`)
-      warnings().forEach(tell)
-      await supervisor.withDrain(drainMs, () => workers.restart())
-      if (realPathOf(exec) !== program) {
-        const message = `${exec} was switched from ${program} to ${realPathOf(exec)} during the reload`
-        throw new Failure(EXIT.refused, 'FAILED', message)
-      }
+      await workers.reload(request, request.folder)
     } else if (command === 'scale') {
       tell(`scaling to ${request.workers}`)
-      await supervisor.withDrain(drainMs, () => workers.scale(request.workers))
+      await workers.scale(request.workers, {
+        drainTimeout: request.drainMs,
+        readyTimeout: request.readyMs,
+      })
     } else throw usageFailure('the running vivarium start does not know this command')
     // The next scaling may have begun already.
     const count = command === 'scale' ? request.workers : workers.status().at(-1)?.number
@@ -149,16 +152,14 @@ async function carryOut(
   } catch (error) {
     const { code, message } = failureOf(error)
     output.note(`the ${command} has failed: ${message.replace(/:?\n.*/s, '')}`)
-    if (
-      command === 'reload' &&
-      code === 'WORKER_FAILED' &&
-      workers.status().some(({ state }) => state === 'ready')
-    )
+    // After a stop that has not ended well, the change itself is complete.
+    const isBroken = hasLaunched && !supervisor.isClosing && !(error instanceof FailedStops)
+    if (command === 'reload' && isBroken)
       tell(
         'the reload has stopped, and the log of vivarium start has the new process’s output. Repair or roll back the files and reload again, because a worker that crashes is restarted from them',
       )
-    const directory = workers.pinned?.shared
-    if (code === 'WORKER_FAILED' && directory !== undefined && !supervisor.isClosing) {
+    const directory = supervisor.data.find(({ isDirectory }) => isDirectory)?.place
+    if (isBroken && directory !== undefined) {
       await cleanUpDisk(directory, since, exec).catch((reason: unknown) =>
         output.note(`the database of a failed process stays for the next one: ${reasonOf(reason)}`),
       )

@@ -26,6 +26,12 @@ export function durationOf(flags: Flags, name: string, minMs: number): number | 
   return text === undefined ? undefined : parseDuration(`--${name}`, text, minMs)
 }
 
+/** Like `durationOf`, but also accepts `never`. */
+export function limitOf(flags: Flags, name: string, minMs: number): number | undefined {
+  const isOff = flagValue(flags, name)?.trim().toLowerCase() === 'never'
+  return isOff ? Infinity : durationOf(flags, name, minMs)
+}
+
 export function parseWorkerCount(name: string, text: string): number {
   const count = Number(/^\s*(\d+)\s*$/.exec(text)?.[1])
   if (count >= 1 && count <= WORKERS_MAX) return count

@@ -41,8 +41,6 @@ export function listWorkers(flags: Flags, output: Output): Promise<ExitCode> {
     )
     if (output.isJson) for (const row of rows) output.result(row, () => '')
     else output.result(undefined, () => textOf(rows))
-    for (const listing of listings)
-      if (listing?.warning) output.note(`at a reload of ${listing.name}, ${listing.warning}`)
     if (failures.length > 0) throw failures[0]
     if (listings.every((each) => each?.isStarting))
       throw new Failure(EXIT.unreachable, 'CONNECTION_LOSS', 'the workers have not started yet')

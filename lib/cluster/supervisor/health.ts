@@ -1,10 +1,16 @@
 /** Describes a worker for `vivarium workers`, and decides whether it is sick. */
 import type { WorkerState } from '../worker-status.js'
 import type { Context } from './machine.js'
-import type { Pool } from './pool.js'
-import { FREQUENT_MS, FREQUENT_RESTARTS } from './restart-history.js'
-import { HUNG_MS } from './supervised-process.js'
+import { NOT_ANNOUNCED, SICK_MS } from './supervised-process.js'
+import type { SupervisedProcess } from './supervised-process.js'
+import { FAILURES_MAX } from './supervised-worker.js'
 import type { SupervisedWorker } from './supervised-worker.js'
+
+/** A worker with `FAILURES_MAX` restarts within this time keeps crashing. */
+const FREQUENT_MINUTES = 5
+
+export const READY_ADVICE =
+  "Add the line `import { ready } from 'vivarium/cluster'` to the program, and call `ready()` as the last step of its start"
 
 /** One line of `vivarium workers --json`. What is unknown is `null`. */
 export interface WorkerHealth {
@@ -25,45 +31,48 @@ export interface WorkerHealth {
   readonly problem: string | null
 }
 
-export function healthOf(
-  worker: SupervisedWorker,
-  pool: Pool,
-  { machine, settings }: Context,
-): WorkerHealth {
-  const { child, heartbeat, blockedMs, isHung, firstResidentBytes, offers } = worker.process
-  const { last, count } = worker.history
-  const now = machine.now()
-  const memoryBytes = heartbeat?.residentBytes ?? null
-  const fault = worker.isRetired ? undefined : pool.conditionOf(worker).fault
-  return {
-    worker: worker.number,
-    pid: child?.pid ?? null,
-    state: isHung ? 'hung' : pool.statusOf(worker).state,
-    release: child?.release ?? null,
-    uptimeMs: child === undefined ? null : Math.round(now - worker.startedAt),
-    restarts: count,
-    lastRestart: last ? { cause: last.cause, agoMs: Math.round(now - last.at) } : null,
-    memoryBytes,
-    memoryGrowthBytes: memoryBytes && memoryBytes - (firstResidentBytes ?? memoryBytes),
-    eventLoopDelayMs: heartbeat ? Math.max(heartbeat.delayMs, blockedMs) : null,
-    offers: offers.names,
-    problem: problemOf(worker, now, settings.readyMs) ?? fault ?? null,
-  }
+/** Returns one line for each entry of the worker's `statuses`. */
+export function healthOf(worker: SupervisedWorker, context: Context): WorkerHealth[] {
+  const now = context.machine.now()
+  const { lastRestart: last, processes } = worker
+  return worker.statuses().map(({ pid, state }) => {
+    const process = processes.find(({ child }) => child.pid === pid)
+    const { residentBytes: bytes = null, delayMs } = process?.report ?? {}
+    return {
+      worker: worker.number,
+      pid: pid ?? null,
+      state: process?.isHung === true ? 'hung' : state,
+      release: process?.child.release ?? null,
+      uptimeMs: process === undefined ? null : Math.round(now - process.startedAt),
+      restarts: worker.restarts,
+      lastRestart: last ? { cause: last.cause, agoMs: Math.round(now - last.at) } : null,
+      memoryBytes: bytes,
+      memoryGrowthBytes: bytes && bytes - (process?.firstResidentBytes ?? bytes),
+      eventLoopDelayMs: delayMs === undefined ? null : Math.max(delayMs, process?.blockedMs ?? 0),
+      offers: process?.child.offers.names ?? [],
+      problem: (state === 'stopped' ? undefined : problemOf(worker, process, context)) ?? null,
+    }
+  })
 }
 
-function problemOf(worker: SupervisedWorker, now: number, readyMs: number): string | undefined {
-  const { wasReady, report, blockedMs, isHung, offers } = worker.process
-  // A process that is still loading may block for longer, but then its port gives no answer.
-  if (isHung || (offers.open.length > 0 && blockedMs >= HUNG_MS))
-    return `its event loop has been blocked for ${Math.floor(blockedMs / 1000)} s`
-  if (worker.isRetired) return undefined
-  if (worker.history.isFrequent(now))
-    return `it was restarted at least ${FREQUENT_RESTARTS} times in the last ${FREQUENT_MS / 60_000} minutes`
-  if (wasReady ? worker.isStuck : worker.state === 'starting' && worker.unchangedMs >= readyMs)
-    return `it is not ready: ${worker.condition().missing}`
-  if (worker.failures > 0 && !wasReady) return 'it has died, and is not ready again yet'
-  if (worker.history.hasMoved)
-    return 'it was restarted with other data, which no reload has deployed'
-  if (report.excessiveBytes !== undefined) return 'it has exceeded its memory limit'
-  return report.failure
+/** Says why the worker is sick; `undefined` if it is not. */
+export function problemOf(
+  worker: SupervisedWorker,
+  process: SupervisedProcess | undefined,
+  { machine, settings }: Context,
+): string | undefined {
+  const now = machine.now()
+  if (process?.isHung === true)
+    return `its event loop has been blocked for ${Math.floor(process.blockedMs / 1000)} s`
+  if (process?.stoppedAt !== undefined) return undefined
+  const recent = worker.recentRestarts.filter((at) => now - at < FREQUENT_MINUTES * 60_000)
+  if (recent.length === FAILURES_MAX)
+    return `it was restarted at least ${FAILURES_MAX} times in the last ${FREQUENT_MINUTES} minutes`
+  if (process === undefined) return worker.crashLoop?.replace(/:?\n.*/s, '')
+  if (process.failure !== undefined) return process.failure.message
+  if (now - process.ledAt >= SICK_MS)
+    return `it has had no leader for ${Math.floor((now - process.ledAt) / 1000)} s`
+  if (process.announced !== undefined || process.isLoading) return worker.lossOf(process)
+  const advice = worker.offers === undefined ? `. ${READY_ADVICE}` : ''
+  return `${NOT_ANNOUNCED} within ${settings.readyMs} ms${advice}`
 }

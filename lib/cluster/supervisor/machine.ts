@@ -3,12 +3,16 @@
  * files of this folder use nothing else, so a simulation can run them under virtual time.
  */
 import { Log } from '../../app/api/log.js'
-import type { Heartbeat, Order } from '../messages.js'
-import type { CheckedWorkers } from '../options.js'
+import type { DataGuard, Order } from '../messages.js'
+import type { Offers } from '../offers.js'
+import type { Settings } from '../options.js'
 import type { Report } from '../report.js'
 import type { Death } from '../worker-status.js'
 
 export const log: Log = new Log('workers')
+
+/** The interval of the supervisor's periodic checks. */
+export const CHECK_MS = 250
 
 export type Cancel = () => void
 
@@ -20,12 +24,19 @@ export interface Machine {
   every(intervalMs: number, run: () => void): Cancel
   /** Both ends are included. */
   randomBetween(min: number, max: number): number
-  /** Starts a process for that worker, or throws. No event comes before this call has returned. */
-  launch(number: number, events: ProcessEvents): WorkerProcess
+  /** Returns the real path of the program that a new process would run. */
+  release(): string
+  /** Starts a process, or throws. No event comes before this call has returned. */
+  launch(launch: Launch, events: ProcessEvents): WorkerProcess
   /** Returns those of the processes that a signal has suspended. */
   stoppedAmong(pids: readonly number[]): readonly number[]
-  /** Returns a warning if one more process does not fit into the memory beside these. */
-  overlapWarning(residentBytes: readonly number[]): string | undefined
+}
+
+export interface Launch {
+  /** The number of the worker. */
+  readonly number: number
+  readonly guard: DataGuard
+  readonly restarts: number
 }
 
 export interface WorkerProcess {
@@ -33,40 +44,27 @@ export interface WorkerProcess {
   readonly pid: number | undefined
   /** The real path of its program. */
   readonly release: string
-  /** The number of ports on which it listens through the primary. */
-  readonly portCount: number
-  /** The names of those that the program has chosen, such as `port 8080`. */
-  readonly ports: readonly string[]
+  /** What it offers now. */
+  readonly offers: Offers
   /** False once its channel to the primary is closed. */
   readonly isConnected: boolean
+  /** True while it may be blocked by the reader of its output. */
+  readonly isHeldUp: boolean
   send(order: Order): void
-  /** Sends SIGTERM. */
-  terminate(): void
-  /** Sends SIGKILL. */
-  kill(): void
+  kill(signal: 'SIGTERM' | 'SIGKILL'): void
 }
 
 /** `onExit` is the last event of a process. */
 export interface ProcessEvents {
   onReport(report: Report): void
-  onHeartbeat(heartbeat: Heartbeat): void
-  onListening(): void
-  /** A client has connected to that port. */
-  onConnection(port: string): void
-  /** @param code A short reason, such as `EADDRINUSE`. */
-  onListenError(port: string, code: string): void
-  /** The program has called `process.send('ready')`, as for pm2. */
-  onReadyMessage(): void
-  /** The process has opened the wrong data, and must not run. */
-  onObjection(reason: string): void
+  /** The program has called `ready`, and has offered this. It happens at most once. */
+  onReady(offers: Offers): void
   /** The process may run, but the operator must know. */
   onWarning(text: string): void
-  /** The process has opened other data than the one before it. */
-  onMove(text: string): void
   onExit(death: Death): void
 }
 
-/** A message for the operator. Only `vivarium start` shows other kinds than warnings. */
+/** A message for the operator. Only `vivarium start` shows notes. */
 export interface Notice {
   readonly kind: 'warning' | 'note' | 'cutOff'
   readonly text: string
@@ -75,6 +73,6 @@ export interface Notice {
 /** What the parts of one supervisor share. */
 export interface Context {
   readonly machine: Machine
-  readonly settings: CheckedWorkers
+  readonly settings: Settings
   readonly notify: (kind: Notice['kind'], text: string) => void
 }

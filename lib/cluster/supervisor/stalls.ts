@@ -7,7 +7,7 @@ import type { Report } from '../report.js'
 import type { Machine, WorkerProcess } from './machine.js'
 
 export interface Running {
-  readonly child: Pick<WorkerProcess, 'pid'> | undefined
+  readonly child: Pick<WorkerProcess, 'pid'>
   readonly report: Pick<Report, 'inSync' | 'votes'>
 }
 
@@ -15,10 +15,10 @@ export function blockersAmong(
   processes: readonly Running[],
   machine: Pick<Machine, 'stoppedAmong'>,
 ): Running[] {
-  const running = processes.filter(({ child }) => child?.pid !== undefined)
+  const running = processes.filter(({ child }) => child.pid !== undefined)
   if (running.every(({ report }) => report.inSync)) return []
-  const pids = machine.stoppedAmong(running.flatMap(({ child }) => child?.pid ?? []))
-  const stopped = running.filter(({ child }) => pids.some((pid) => pid === child?.pid))
+  const pids = machine.stoppedAmong(running.flatMap(({ child }) => child.pid ?? []))
+  const stopped = running.filter(({ child }) => pids.some((pid) => pid === child.pid))
   const others = running.filter((each) => !stopped.includes(each))
   if (others.length === 0 || others.some(({ report }) => report.inSync)) return []
   // A worker that was not in sync may have taken a vote after its last report.

@@ -1,228 +1,230 @@
-/** Everything that the supervisor knows about one process. The object is dropped at its exit. */
+/**
+ * Everything that the supervisor knows about one process, and the rule for killing it: only if it
+ * is silent, or overdue and not saving.
+ */
 import { Deferred } from '../../app/api/deferred.js'
 import { HEARTBEAT_MS } from '../messages.js'
-import type { Heartbeat } from '../messages.js'
+import { missingOf } from '../offers.js'
+import type { Offers } from '../offers.js'
+import { NO_REPLICA } from '../report.js'
 import type { Report } from '../report.js'
+import { causeOfDeath } from '../worker-status.js'
 import type { Death } from '../worker-status.js'
-import type { Context, ProcessEvents, WorkerProcess } from './machine.js'
-import { Offers } from './offers.js'
-import { Termination } from './termination.js'
+import { CHECK_MS, log } from './machine.js'
+import type { Context, Launch, WorkerProcess } from './machine.js'
+import { describeWork, outcomeOf } from './stop-outcome.js'
+import type { StopOutcome } from './stop-outcome.js'
 
-/** The interval of the periodic checks. */
-export const STALL_CHECK_MS = 500
-/** A process that is blocked for this long counts as hung. */
-export const HUNG_MS = 10_000
+/** A process that is blocked, or has no leader, for this long is sick. */
+export const SICK_MS = 10_000
+/** The last save protects a process from being killed only while it reports this often. */
+const SAVE_SILENCE_MS_MAX = 30_000
 
-export interface Owner extends Pick<ProcessEvents, 'onExit'> {
-  readonly number: number
-  readonly startedAt: number
-  readonly hasPassedProbation: boolean
-  onChange(): void
-  onMove(): void
-}
+export const NOT_ANNOUNCED = 'it has not called ready()'
 
 export class SupervisedProcess {
-  readonly offers: Offers
-  readonly ended: Deferred<void> = new Deferred()
-  heartbeat: Heartbeat | undefined
+  readonly number: number
+  readonly child: WorkerProcess
+  readonly startedAt: number
+  report: Report = NO_REPLICA
+  /** What it has offered with its call of `ready`. */
+  announced: Offers | undefined
+  /** When it has called `ready`, and when it was first in sync. */
+  announcedAt: number | undefined
+  syncedAt: number | undefined
+  /** When it was last seen with a leader, or without data. */
+  ledAt: number
   /** Its memory when it had become ready. */
   firstResidentBytes: number | undefined
-  /** True if nothing was missing at its latest event. */
-  isReady = false
-  /** Monotonic time in ms at which its probation began. */
-  firstReadyAt: number | undefined
-  isExcused = false
-  /** The number of periodic checks in a row that have found it broken. */
-  faultChecks = 0
-  /** Monotonic time in ms since which a replacement has found it broken. */
-  faultSince: number | undefined
-  /** True if it was told to stop, so that its exit is no death. */
-  isStopped = false
-  /** Why it must exit: its replica has failed, it hangs, or it is suspended and blocks others. */
+  /** The resident memory with which it has exceeded `maxMemory`. */
+  excessiveBytes: number | undefined
+  /** Why it must exit, which counts as a death: its replica has failed, or it is silent. */
   failure: Error | undefined
-  termination: Termination | undefined
-  readonly #owner: Owner
+  /** When it was told to stop. Its exit is no death then. */
+  stoppedAt: number | undefined
+  /** Set at its exit. */
+  death: Death | undefined
   readonly #context: Context
-  readonly #requestsEnded = new Deferred<void>()
-  /** True once it has loaded its program: it has joined, and serves or takes jobs. */
-  #hasLoaded = false
-  /** Checks are counted instead of time, so that a pause of the primary is blamed on no worker. */
-  #silentChecks = 0
-  /** The number of checks in a row that have found it suspended, and blocking the others. */
-  #stalledChecks = 0
+  readonly #onChange: () => void
+  readonly #exited = new Deferred<StopOutcome>()
+  /**
+   * The time that the periodic checks have counted. All limits for a kill use it instead of the
+   * clock, so that a pause of the primary is blamed on no worker.
+   */
+  #ageMs = 0
+  /** These are values of `#ageMs`. */
+  #heardAt: number | undefined
+  #blockingSince: number | undefined
+  #dueAt = Infinity
+  #allowedUntil = 0
+  #pings = 0
+  #isKilled = false
   #hasWarnedOfHang = false
 
-  /** @param former The offers of the worker's former process. */
-  constructor(owner: Owner, context: Context, former?: Offers) {
-    this.#owner = owner
+  /** @throws If the process cannot be started. */
+  constructor(launch: Launch, context: Context, onChange: () => void) {
+    this.number = launch.number
     this.#context = context
-    this.offers = new Offers(former, context.settings.hasStrictPorts)
-  }
-
-  /** `undefined` until `launch`. */
-  get child(): WorkerProcess | undefined {
-    return this.offers.child
-  }
-
-  get report(): Report {
-    return this.offers.report
-  }
-
-  get isStopping(): boolean {
-    return this.isStopped || this.failure !== undefined
-  }
-
-  get wasReady(): boolean {
-    return this.firstReadyAt !== undefined
-  }
-
-  /** True if it has listened on a port or called `ready`, and is not stopping. */
-  get serves(): boolean {
-    if (this.isStopping) return false
-    if (this.#context.settings.waitsForReady) return this.offers.hasAnnounced
-    return this.offers.hasListened || this.report.serves === true
-  }
-
-  /** Its event loop has been blocked for at least this time. */
-  get blockedMs(): number {
-    return Math.max((this.#silentChecks - 1) * STALL_CHECK_MS - HEARTBEAT_MS, 0)
-  }
-
-  get isHung(): boolean {
-    return this.blockedMs >= Math.max(HUNG_MS, this.wasReady ? 0 : this.#context.settings.readyMs)
-  }
-
-  launch(): void {
-    const [owner, { offers }, { machine, notify }] = [this.#owner, this, this.#context]
-    const onWarning = (text: string): void => notify('warning', `worker ${owner.number} ${text}`)
-    offers.child = machine.launch(owner.number, {
+    this.#onChange = onChange
+    this.ledAt = this.startedAt = context.machine.now()
+    this.child = context.machine.launch(launch, {
       onReport: (report) => this.#onReport(report),
-      onHeartbeat: (heartbeat) => this.#onHeartbeat(heartbeat),
-      onListening: () => {
-        offers.onListening(machine.now(), owner.hasPassedProbation)
-        owner.onChange()
+      onReady: (offers) => {
+        this.announced = offers
+        this.announcedAt = context.machine.now()
+        this.firstResidentBytes = this.report.residentBytes
+        onChange()
       },
-      onConnection: (port) => offers.confirm([port]),
-      // Express 5 passes the error to the callback of `listen`, which may announce readiness.
-      onListenError: (port, code) => (offers.failed = `it could not listen on ${port} (${code})`),
-      onReadyMessage: () => {
-        offers.onAnnounced()
-        owner.onChange()
-      },
-      onObjection: (reason) => this.kill(reason),
-      onWarning,
-      onMove: (text) => {
-        owner.onMove()
-        onWarning(text)
-      },
+      onWarning: (text) => context.notify('warning', `worker ${this.number} ${text}`),
       onExit: (death) => this.#onExit(death),
     })
   }
 
-  /** Must be called after each change. */
-  setReady(isReady: boolean): void {
-    this.isReady = isReady
-    if (isReady) this.firstReadyAt ??= this.#context.machine.now()
-    const takesJobs = this.report.takesJobs === true && !this.#context.settings.waitsForReady
-    const hasJoined = this.report.inSync || this.wasReady
-    this.#hasLoaded ||= hasJoined && (this.serves || takesJobs)
+  get name(): string {
+    return `process ${this.child.pid} of worker ${this.number}`
   }
 
-  /** Warns of a process that hangs, or kills it. Must be called every `STALL_CHECK_MS`. */
-  checkForHang(): void {
-    if (this.child === undefined || this.failure !== undefined) return
-    // Without a channel, silence means nothing.
-    const isWatched = this.child.isConnected && this.heartbeat !== undefined
-    this.#silentChecks = isWatched ? this.#silentChecks + 1 : 0
-    const [{ blockedMs }, { number }] = [this, this.#owner]
-    const reason = `the event loop of process ${this.child.pid} has been blocked for ${blockedMs} ms`
-    if (blockedMs >= this.#toleratedBlockMs) {
-      this.#context.notify('warning', `worker ${number} is killed: ${reason}`)
-      this.kill(`SIGKILL, because its event loop was blocked for ${blockedMs} ms`)
-    } else if (this.isHung && !this.#hasWarnedOfHang) {
-      this.#hasWarnedOfHang = true
-      this.#context.notify('warning', `worker ${number} hangs: ${reason}`)
-    }
+  get isStopping(): boolean {
+    return this.stoppedAt !== undefined || this.failure !== undefined
   }
 
-  /** Kills it after `stallTimeout` of blocking others. Must be called every `STALL_CHECK_MS`. */
-  checkForStall(isBlocking: boolean): void {
-    const stalledMs = this.#stalledChecks * STALL_CHECK_MS
-    this.#stalledChecks = isBlocking ? this.#stalledChecks + 1 : 0
-    if (!isBlocking || this.isStopping || stalledMs < this.#context.settings.stallMs) return
-    const reason = `process ${this.child?.pid} was stopped, and the other workers had no leader`
-    this.#context.notify('warning', `worker ${this.#owner.number} is replaced: ${reason}`)
-    this.kill(reason)
+  /** A process without data needs no leader. */
+  get hasLeader(): boolean {
+    return this.report.inSync || this.child.offers.data.length === 0
   }
 
-  /** Asks it to take no more work. Resolves when its requests have ended, or it exits. */
-  async finishRequests(keepsPorts: boolean): Promise<void> {
-    this.child?.send({ act: 'closing', keepsPorts })
-    if (this.report.haveRequestsEnded === true) return
-    await Promise.race([this.#requestsEnded.promise, this.child && this.ended.promise])
+  /** Its event loop has been blocked for at least this time. Without a channel, nobody knows. */
+  get blockedMs(): number {
+    return this.child.isConnected ? this.#silentMs : 0
   }
 
-  /** Sends SIGTERM, and SIGKILL after the time for its jobs and `stopTimeout`. */
-  stop(drainMs: number): void {
-    if (this.isStopped) return
-    this.isStopped = true
-    this.#owner.onChange()
-    // If the replica has failed, the process has got SIGTERM already. A program may take a second
-    // SIGTERM as a demand to end at once.
-    if (this.failure === undefined) this.#terminate(drainMs)
+  /** Loading a program may block its process, so it gets `readyTimeout` for that. */
+  get isLoading(): boolean {
+    return this.announced === undefined && this.#ageMs < this.#context.settings.readyMs
   }
 
-  /** Sends SIGKILL. The exit counts as a death. */
-  kill(reason: string): void {
-    this.failure ??= new Error(reason)
-    this.child?.kill()
-    this.#owner.onChange()
+  get isHung(): boolean {
+    return this.blockedMs >= SICK_MS && !this.isLoading
+  }
+
+  /** What a stopping process is doing. Completes the words "waits for". */
+  get awaited(): string {
+    const { running, lastSave } = this.report.shutdown ?? {}
+    const work = lastSave === 'running' ? 'its last backup' : describeWork(running)
+    const blocked = this.blockedMs > 0 ? ', but its event loop is blocked' : ''
+    return `${this.name} to ${work === '' ? 'exit' : `finish ${work}`}${blocked}`
+  }
+
+  /** Describes its exit. Completes the words "has died with". */
+  get cause(): string {
+    const { exception } = this.report
+    return `${causeOfDeath(this.death)}; see its output${exception ? `:\n${exception}` : ''}`
+  }
+
+  /** Says what it lacks of these offers; `undefined` if it has all. */
+  lossOf(expected: Offers): string | undefined {
+    if (!this.child.isConnected) return 'it has closed its channel to the primary'
+    const missing = missingOf(expected, this.child.offers)
+    return missing && `it lacks ${missing}`
+  }
+
+  /** Returns a function that tells whether its event loop has answered since this call. */
+  ping(): () => boolean {
+    const ping = (this.#pings += 1)
+    this.child.send({ act: 'ping', ping })
+    return () => (this.report.ping ?? 0) >= ping
   }
 
   /**
-   * Loading a program may block its process, so it gets at least `readyTimeout` for that. What
-   * other processes have done must not matter here, because a first start knows nothing of them.
+   * Tells it to shut down, and resolves after its exit. A further call can only shorten `drainMs`.
+   *
+   * @param drainMs The time for running jobs, before `stopTimeout` begins.
+   * @param blamesJobs True if the jobs that are cut off count that as a crash.
    */
-  get #toleratedBlockMs(): number {
-    const { hangMs, readyMs } = this.#context.settings
-    if (this.#hasLoaded) return hangMs
-    if (!this.wasReady) return Math.max(hangMs, readyMs)
-    return this.#context.machine.now() - this.#owner.startedAt < readyMs ? Infinity : hangMs
+  stop(drainMs: number, blamesJobs = false): Promise<StopOutcome> {
+    if (this.death === undefined) {
+      this.#terminate(drainMs, blamesJobs)
+      this.stoppedAt ??= this.#context.machine.now()
+      this.#onChange()
+    }
+    return this.#exited.promise
   }
 
-  #onHeartbeat(heartbeat: Heartbeat): void {
-    if (this.#hasWarnedOfHang)
-      this.#context.notify(
-        'note',
-        `worker ${this.#owner.number}: process ${this.child?.pid} runs again`,
-      )
-    this.heartbeat = heartbeat
-    this.#silentChecks = 0
-    this.#hasWarnedOfHang = false
-    if (heartbeat.runsExitHooks === true) this.termination?.onExitHooks()
-    if (this.wasReady) this.firstResidentBytes ??= heartbeat.residentBytes
+  /**
+   * Must be called every `CHECK_MS`.
+   *
+   * @param isBlocking True if it is suspended, and the other workers have no leader.
+   */
+  check(isBlocking: boolean): void {
+    const { settings, machine, notify } = this.#context
+    this.#ageMs += CHECK_MS
+    if (this.child.isHeldUp && this.#heardAt !== undefined) this.#heardAt = this.#ageMs
+    if (this.hasLeader) this.ledAt = machine.now()
+    this.#blockingSince = isBlocking ? (this.#blockingSince ?? this.#ageMs) : undefined
+    const { blockedMs } = this
+    const blocked = `its event loop has been blocked for ${blockedMs} ms`
+    const isSaving =
+      this.report.shutdown?.lastSave === 'running' && this.#silentMs < SAVE_SILENCE_MS_MAX
+    if (blockedMs >= settings.hangMs && !this.isLoading && this.report.isDebugged !== true)
+      this.#kill(`${blocked}, which exceeds hangTimeout (--hang-timeout)`)
+    else if (this.#ageMs - (this.#blockingSince ?? Infinity) >= settings.stallMs)
+      this.#kill('it was suspended, and the other workers had no leader')
+    else if (this.#ageMs > Math.max(this.#dueAt, this.#allowedUntil) && !isSaving)
+      this.#kill(`it has not ended within stopTimeout (--stop-timeout), ${settings.stopMs} ms`)
+    else if (this.isHung && !this.#hasWarnedOfHang) {
+      this.#hasWarnedOfHang = true
+      notify('warning', `${this.name} hangs: ${blocked}`)
+    }
+  }
+
+  get #silentMs(): number {
+    return Math.max(this.#ageMs - (this.#heardAt ?? Infinity) - CHECK_MS - HEARTBEAT_MS, 0)
+  }
+
+  #terminate(drainMs: number, blamesJobs: boolean): void {
+    const dueAt = this.#ageMs + drainMs + this.#context.settings.stopMs
+    if (dueAt >= this.#dueAt) return
+    log.debug('stops %s, with %d ms more for its jobs', this.name, drainMs)
+    // The process signals itself, because a signal from here could overtake the order.
+    if (this.#heardAt !== undefined && this.child.isConnected)
+      this.child.send({ act: 'stop', drainMs, blamesJobs })
+    // A program may take a second SIGTERM as a demand to end at once.
+    else if (this.#dueAt === Infinity) this.child.kill('SIGTERM')
+    this.#dueAt = dueAt
+  }
+
+  #kill(reason: string): void {
+    if (this.#isKilled) return
+    this.#isKilled = true
+    this.#context.notify('warning', `${this.name} is killed: ${reason}`)
+    this.failure ??= new Error(`SIGKILL, because ${reason}`)
+    this.child.kill('SIGKILL')
+    this.#onChange()
   }
 
   #onReport(report: Report): void {
-    this.offers.report = report
-    if (report.serves === true) this.offers.onAnnounced()
-    if (report.haveRequestsEnded === true) this.#requestsEnded.resolve()
+    const { machine, settings, notify } = this.#context
+    if (this.#hasWarnedOfHang) notify('note', `${this.name} runs again`)
+    this.#hasWarnedOfHang = false
+    this.#heardAt = this.#ageMs
+    this.#allowedUntil = this.#ageMs + (report.shutdown?.restMs ?? 0)
+    this.report = report
+    if (report.inSync) this.syncedAt ??= machine.now()
+    if ((report.residentBytes ?? 0) > (settings.memoryBytesMax ?? Infinity))
+      this.excessiveBytes ??= report.residentBytes
     if (report.failure !== undefined && !this.isStopping) {
       this.failure = new Error(report.failure)
-      this.#terminate(0)
+      this.#terminate(0, false)
     }
-    this.#owner.onChange()
+    this.#onChange()
   }
 
-  #terminate(drainMs: number): void {
-    if (this.child === undefined) return
-    this.termination = new Termination(this.#owner.number, this.child, this, this.#context)
-    this.termination.begin(drainMs)
-  }
-
-  #onExit(death: Death): void {
-    this.termination?.onExit(death)
-    this.#owner.onExit(death)
-    this.ended.resolve()
+  #onExit(exit: Death): void {
+    this.death = this.failure === undefined ? exit : { ...exit, error: this.failure }
+    const outcome = outcomeOf(this.name, this.death, this.report)
+    if (this.stoppedAt !== undefined && outcome.cutOff !== undefined)
+      this.#context.notify('cutOff', outcome.cutOff)
+    this.#onChange()
+    this.#exited.resolve(outcome)
   }
 }

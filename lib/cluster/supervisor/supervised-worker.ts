@@ -1,5 +1,5 @@
 /**
- * Supervises one worker of `startWorkers`. A worker keeps its number, while its process may be
+ * Supervises one worker. A worker keeps its number and its offers, while its process may be
  * restarted or replaced.
  *
  * An unexpected exit of the process is a *death*, after which it is restarted with exponential
@@ -7,268 +7,212 @@
  * also counts as a death.
  */
 import { assert } from '../../core/base/assert.js'
+import { missingOf } from '../offers.js'
+import type { Offers, OpenedData } from '../offers.js'
+import { NO_REPLICA } from '../report.js'
 import { causeOfDeath } from '../worker-status.js'
 import type { Death, WorkerState, WorkerStatus } from '../worker-status.js'
-import { conditionOf } from './condition.js'
-import type { Condition, Demand, Expected } from './condition.js'
 import { log } from './machine.js'
-import type { Cancel, Context } from './machine.js'
-import { RestartHistory } from './restart-history.js'
-import { SupervisedProcess } from './supervised-process.js'
+import type { Cancel, Context, Launch } from './machine.js'
+import { NOT_ANNOUNCED, SupervisedProcess } from './supervised-process.js'
 
 /** After this many deaths in a row, calls that wait for a worker reject. It is still restarted. */
 export const FAILURES_MAX = 3
 const RETRY_MS_MIN = 100
-/**
- * If a worker was ready for this long, its count of consecutive deaths is reset. If its process
- * runs for this long without being ready, it counts as stuck.
- */
+/** A death begins a new row if the process was up for this long. */
 const STABLE_MS = 10_000
-/** How long each worker must be ready without interruption before a restart continues. */
-const STEADY_MS = 500
 
-interface Overlap {
-  readonly predecessor: SupervisedWorker
-  /** True if the predecessor did not serve yet when the overlap began. */
-  isWarmingUp: boolean
-  demand: Demand
+/** What a worker needs of its pool. */
+export interface Owner {
+  launchOf(number: number, former: readonly OpenedData[]): Launch
+  /** @param status That of a process that has just exited, if it is no longer listed. */
+  onChange(status?: WorkerStatus): void
+  onRestart(): void
 }
 
 export class SupervisedWorker {
   readonly number: number
-  history: RestartHistory = new RestartHistory()
-  /** The running process, or else the one that is going to be launched. */
-  process: SupervisedProcess
-  /** Set until this worker has taken over from the one beside it. */
-  overlap: Overlap | undefined
-  /** Monotonic time in ms at which the latest process was started. */
-  startedAt = 0
-  /** Monotonic time in ms at which the worker last started, became ready or stopped being ready. */
-  since = 0
+  /** `undefined` while the worker waits for its restart, or is retired. */
+  process: SupervisedProcess | undefined
+  /** During a replacement: first the successor, and after the handover the predecessor. */
+  other: SupervisedProcess | undefined
+  /** What each of its processes must offer; `undefined` until one has called `ready`. */
+  offers: Offers | undefined
+  /** The data that a new process must open first. */
+  data: readonly OpenedData[]
   /** The number of deaths in a row. */
   failures = 0
-  /** The latest death, with the start of its process, and the exception that has caused it. */
-  lastDeath: { death: Death; startedAt: number; exception: string | undefined } | undefined
-  /** True if the worker gets no further process. */
-  isRetired = false
+  /** Its unplanned restarts. A reload is none. */
+  restarts = 0
+  lastRestart: { readonly at: number; readonly cause: string } | undefined
+  /** The times of the latest restarts since the last reload. */
+  recentRestarts: readonly number[] = []
   readonly #context: Context
-  readonly #onChange: () => void
+  readonly #owner: Owner
+  #lastDeath: { readonly death: Death; readonly cause: string } | undefined
+  #isRetired = false
   #cancelRetry: Cancel | undefined
 
-  constructor(number: number, context: Context, onChange: () => void) {
+  constructor(number: number, data: readonly OpenedData[], context: Context, owner: Owner) {
     this.number = number
+    this.data = data
     this.#context = context
-    this.#onChange = onChange
-    this.process = new SupervisedProcess(this, context)
+    this.#owner = owner
   }
 
-  get state(): WorkerState {
-    const { child, isStopping, isReady } = this.process
-    if (child === undefined) return this.#cancelRetry === undefined ? 'stopped' : 'waiting'
-    if (isStopping) return 'stopping'
-    return isReady ? 'ready' : 'starting'
+  /** The running processes, the older one first. */
+  get processes(): SupervisedProcess[] {
+    const all = [this.process, this.other].filter((each) => each !== undefined)
+    return all.sort((a, b) => a.startedAt - b.startedAt)
   }
 
-  /** The time in ms since `since`. */
-  get unchangedMs(): number {
-    return this.#context.machine.now() - this.since
+  /** Set after `FAILURES_MAX` deaths in a row. */
+  get crashLoop(): string | undefined {
+    if (this.failures < FAILURES_MAX) return undefined
+    return `worker ${this.number} has died ${this.failures} times in a row, the last time with ${this.#lastDeath?.cause}`
   }
 
-  /** True if the worker has been ready during the last `STEADY_MS`, or a shorter `minUptime`. */
-  get isSteady(): boolean {
-    const steadyMs = Math.min(STEADY_MS, this.#context.settings.program.uptimeMsMin ?? STEADY_MS)
-    return this.state === 'ready' && this.unchangedMs >= steadyMs
+  /** Says why one of its processes is not ready; `undefined` if it is. */
+  whyNotReady(process: SupervisedProcess): string | undefined {
+    if (process.announced === undefined) return NOT_ANNOUNCED
+    return this.lossOf(process) ?? (process.hasLeader ? undefined : 'it has no leader')
   }
 
-  /** True if a restart may go on to the next worker. An election does not reset the uptime. */
-  get hasPassedProbation(): boolean {
-    return this.isSteady && this.#hasMinUptime
+  /** Says what a process that has called `ready` lacks; `undefined` if it lacks nothing. */
+  lossOf(process: SupervisedProcess): string | undefined {
+    const { announced } = process
+    return announced && process.lossOf((process === this.process && this.offers) || announced)
   }
 
-  get #hasMinUptime(): boolean {
-    const uptimeMs = this.#context.machine.now() - (this.process.firstReadyAt ?? Infinity)
-    return uptimeMs >= (this.#context.settings.program.uptimeMsMin ?? 0)
+  /** One entry for each process, or a single one without a process. */
+  statuses(): WorkerStatus[] {
+    const all = this.processes.map((process) => this.statusOf(process))
+    if (this.process !== undefined || (this.#isRetired && all.length > 0)) return all
+    return [this.statusOf(undefined), ...all]
   }
 
-  /** True if the process is running but has not been ready during the last `STABLE_MS`. */
-  get isStuck(): boolean {
-    return this.state === 'starting' && this.unchangedMs >= STABLE_MS
-  }
-
-  /** The worker's next step. Completes the words "waits for". */
-  get awaited(): string {
-    const name = `worker ${this.number}`
-    if (this.process.termination !== undefined) return this.process.termination.awaited
-    if (this.process.isHung) return `the event loop of ${name} to answer`
-    if (this.state === 'starting') return `${name} to become ready: ${this.condition().missing}`
-    if (this.state !== 'ready') return `${name} to restart`
-    return `${name} to ${this.hasPassedProbation ? 'listen on a port' : 'reach its minimum uptime'}`
-  }
-
-  /** @param expected What only the pool knows. */
-  condition(expected?: Expected): Condition {
-    const demand = this.overlap?.demand
-    return conditionOf(this.process, { ...expected, demand }, this.#context.settings)
-  }
-
-  get deathsText(): string {
-    const times = this.failures <= 1 ? '' : ` ${this.failures} times in a row, the last time`
-    return `worker ${this.number} has died${times} with ${causeOfDeath(this.lastDeath?.death)}`
-  }
-
-  /** Returns a reason if it has died `deathsMax` times in a row, or was not ready for `readyMs`. */
-  startFault(readyMs: number, deathsMax: number = FAILURES_MAX): string | undefined {
-    const exception = this.lastDeath?.exception
-    if (this.failures >= deathsMax)
-      return `${this.deathsText}; see its output${exception === undefined ? '' : `:\n${exception}`}`
-    if (this.state !== 'starting' || this.unchangedMs < readyMs) return undefined
-    return `worker ${this.number} was not ready within ${readyMs} ms: ${this.condition().missing}`
-  }
-
-  status(): WorkerStatus {
-    const { replica, role, votes, leads } = this.process.report
+  statusOf(process: SupervisedProcess | undefined): WorkerStatus {
+    const { replica, role, votes, leads } = process?.report ?? NO_REPLICA
     return {
       number: this.number,
-      state: this.state,
-      pid: this.process.child?.pid,
+      state: this.#stateOf(process),
+      pid: process?.child.pid,
       replica: replica === 0 ? undefined : replica,
       role: replica === 0 ? undefined : role,
       votes: votes.length > 0,
       leads,
       failures: this.failures,
-      death: this.lastDeath?.death,
+      death: this.#lastDeath?.death,
     }
   }
 
-  /** Starts a process, unless the worker is retired. If that fails, it counts as a death. */
+  /** Starts a process. If that fails, it counts as a death. */
   start(): void {
-    assert(this.process.child === undefined, 'a worker must have at most one process')
-    if (this.isRetired) return
-    this.#cancelRetry?.()
+    assert(this.process === undefined && !this.#isRetired, 'a worker must have only one process')
     this.#cancelRetry = undefined
-    this.since = this.startedAt = this.#context.machine.now()
     try {
-      this.process.launch()
+      this.process = this.#launch(this.data)
     } catch (error) {
-      return this.onExit({ code: null, signal: null, error: error as Error })
+      const death = { code: null, signal: null, error: error as Error }
+      this.#onDeath(death, causeOfDeath(death))
     }
-    this.onChange()
-  }
-
-  /** Starts a process that is to replace that of `predecessor`, and must serve like it. */
-  startBeside(predecessor: SupervisedWorker, commonPorts: readonly string[]): void {
-    const demand = predecessor.#demandWith(commonPorts)
-    this.overlap = { predecessor, isWarmingUp: !demand.serves, demand }
-    this.process.offers.replaced = predecessor.process.offers.expected
-    this.start()
-  }
-
-  /** Demands what a predecessor that was warming up has come to offer, unless that was a test. */
-  keepUp(): void {
-    const { overlap } = this
-    if (overlap === undefined) return
-    const { predecessor, demand: before } = overlap
-    const { isStopping, offers } = predecessor.process
-    if (before.serves && !isStopping && offers.hasOnlyTested) {
-      overlap.demand = { ...before, serves: false }
-      overlap.isWarmingUp = false
-      this.process.offers.replaced = []
-      return this.onChange()
-    }
-    if (!overlap.isWarmingUp) return
-    const demand = predecessor.#demandWith(before.ports)
-    if (!demand.serves || (before.serves && before.portCount === demand.portCount)) return
-    overlap.demand = demand
-    // The probation counts from the time when this process serves too.
-    if (this.condition().missing !== undefined) this.process.firstReadyAt = undefined
-    this.onChange()
-  }
-
-  #demandWith(commonPorts: readonly string[]): Demand {
-    const { hasStrictPorts, needsSamePorts } = this.#context.settings
-    const { serves, offers } = this.process
-    const { portCount, open, lackingCount: lacking } = offers
-    if (!hasStrictPorts) return { serves, portCount, fixedCount: 0, ports: [] }
-    const ports = needsSamePorts ? commonPorts : []
-    // After a crash, the process may still lack some of the worker's ports.
-    return { serves, portCount: portCount + lacking, fixedCount: open.length + lacking, ports }
-  }
-
-  /** Ends the overlap. From now on, this worker is restarted like any other. */
-  takeOver(predecessor: SupervisedWorker): void {
-    assert(this.state === 'ready', 'a process must be ready when it takes over')
-    this.history = predecessor.history
-    this.process.isExcused = true
-    this.overlap = undefined
-  }
-
-  /** Lets a process that is in sync count as ready without serving. */
-  excuse(): void {
-    if (this.process.isExcused || !this.process.report.inSync) return
-    this.process.isExcused = true
-    this.onChange()
-  }
-
-  /** Forgets the deaths. If the worker waits for its next start, it is started at once. */
-  resetFailures(): void {
-    this.failures = 0
-    if (this.#cancelRetry !== undefined) this.start()
+    this.#owner.onChange()
   }
 
   /**
-   * Resolves when the process has exited. It is not restarted automatically.
+   * Starts a process that is to replace the present one. It is not restarted before `handOver`.
    *
-   * @param drainMs The time for running jobs, before `stopTimeout` begins.
+   * @param former The data that it must open first.
+   * @throws If the process cannot be started.
    */
-  async stop(drainMs = 0): Promise<void> {
-    const { process } = this
+  startSuccessor(former: readonly OpenedData[]): SupervisedProcess {
+    assert(this.other === undefined, 'a worker must have at most two processes')
+    const successor = (this.other = this.#launch(former))
+    this.#owner.onChange()
+    return successor
+  }
+
+  /** Makes the successor the worker's process. Returns the predecessor, which must be stopped. */
+  handOver(): SupervisedProcess | undefined {
+    assert(this.other !== undefined, 'a handover needs a successor')
     this.#cancelRetry?.()
     this.#cancelRetry = undefined
-    if (process.child === undefined) return this.onChange()
-    process.stop(drainMs)
-    await process.ended.promise
+    ;[this.process, this.other] = [this.other, this.process]
+    this.offers = this.process.announced
+    this.data = []
+    this.failures = 0
+    this.#adopt(this.process)
+    return this.other
   }
 
-  onMove(): void {
-    if (this.failures > 0) this.history.hasMoved = true
+  /** From now on, no process is started. The running ones must be stopped. */
+  retire(): void {
+    this.#isRetired = true
+    this.#cancelRetry?.()
+    this.#cancelRetry = undefined
+    this.#owner.onChange()
   }
 
-  onChange(): void {
-    const isReady = this.condition().missing === undefined
-    if (isReady !== this.process.isReady) this.#endPeriod()
-    this.process.setReady(isReady)
-    this.#onChange()
+  recordRestart(cause: string): void {
+    const at = this.#context.machine.now()
+    this.restarts += 1
+    this.lastRestart = { at, cause }
+    this.recentRestarts = [...this.recentRestarts, at].slice(-FAILURES_MAX)
+    this.#owner.onRestart()
   }
 
-  onExit(exit: Death): void {
-    const { isReady, isStopped, failure, report, offers } = this.process
-    if (isReady || !isStopped) this.#endPeriod()
-    this.process = new SupervisedProcess(this, this.#context, offers)
-    if (!isStopped) {
-      const death = failure === undefined ? exit : { ...exit, error: failure }
-      this.lastDeath = { death, startedAt: this.startedAt, exception: report.exception }
-      this.failures += 1
-      if (!this.isRetired && this.overlap === undefined) this.#restartLater(death, report.exception)
+  #stateOf(process: SupervisedProcess | undefined): WorkerState {
+    if (process === undefined) return this.#isRetired ? 'stopped' : 'waiting'
+    if (process.isStopping) return 'stopping'
+    return this.whyNotReady(process) === undefined ? 'ready' : 'starting'
+  }
+
+  #launch(former: readonly OpenedData[]): SupervisedProcess {
+    const launch = this.#owner.launchOf(this.number, former)
+    const process = new SupervisedProcess(launch, this.#context, () => this.#onChange(process))
+    return process
+  }
+
+  /** A restarted process may add to the worker's offers. Only a reload can take from them. */
+  #adopt({ announced, child }: SupervisedProcess): void {
+    const isNew = announced !== undefined && announced !== this.offers
+    if (isNew && (!this.offers || !missingOf(this.offers, announced))) this.offers = announced
+    // Without `ready`, nothing says how much of its data a program needs from the start.
+    if (this.offers?.data.length) this.data = this.offers.data
+    else if (this.data.length === 0) this.data = child.offers.data.slice(0, 1)
+  }
+
+  #onChange(process: SupervisedProcess): void {
+    const { death, stoppedAt, announcedAt, syncedAt } = process
+    if (death === undefined) {
+      if (process === this.process) this.#adopt(process)
+      return this.#owner.onChange()
     }
-    this.onChange()
-  }
-
-  /** Forgets the deaths if the worker has been ready for `STABLE_MS` and `minUptime`. */
-  #endPeriod(): void {
-    if (this.process.isReady && this.unchangedMs >= STABLE_MS && this.#hasMinUptime)
-      this.failures = 0
-    this.since = this.#context.machine.now()
+    if (process === this.other) {
+      this.other = undefined
+      return this.#owner.onChange({ ...this.statusOf(undefined), state: 'stopped' })
+    }
+    this.process = undefined
+    if (stoppedAt === undefined) {
+      const { machine, settings } = this.#context
+      const upMs = machine.now() - (announcedAt ?? syncedAt ?? Infinity)
+      if (upMs >= Math.max(STABLE_MS, settings.uptimeMsMin)) this.failures = 0
+      this.#onDeath(death, process.cause, process.report.exception)
+    }
+    this.#owner.onChange()
   }
 
   /**
    * The delay doubles with each death, up to `maxRestartDelay`. Up to half of it is random, so that
    * many workers do not start at the same moment.
    */
-  #restartLater(death: Death, exception: string | undefined): void {
+  #onDeath(death: Death, cause: string, exception?: string): void {
     const { machine, settings } = this.#context
-    const thrown = exception === undefined ? '' : ` (${exception.split('\n')[0]})`
-    this.history.add(machine.now(), causeOfDeath(death) + thrown)
-    const limitMs = Math.ceil(settings.program.restartDelayMsMax)
+    this.#lastDeath = { death, cause }
+    this.failures += 1
+    if (this.#isRetired) return
+    this.recordRestart(causeOfDeath(death) + (exception ? ` (${exception.split('\n')[0]})` : ''))
+    const limitMs = Math.ceil(settings.restartDelayMsMax)
     const mostMs = Math.min(limitMs, RETRY_MS_MIN * 2 ** (this.failures - 1))
     const delayMs = machine.randomBetween(Math.ceil(mostMs / 2), mostMs)
     log.debug('restarts worker %d in %d ms, after %d deaths', this.number, delayMs, this.failures)

@@ -1,11 +1,7 @@
-/** Asks the system about other processes, and asks cluster workers to shut down. */
-import type { Worker } from 'node:cluster'
+/** Asks the system about other processes, and asks this one to shut down. */
 import { codeOf } from '../../core/base/kind.js'
 import { UNREADABLE, ignoring } from '../logging/ignored-errors.js'
-import { HAS_SIGNALS } from './system.js'
 
-/** The IPC message that replaces SIGTERM where there are no signals. */
-const TERMINATE = 'terminate'
 const LSOF_MS_MAX = 5000
 
 /** False only if the kernel knows no such pid. */
@@ -31,20 +27,6 @@ export async function socketNamesOf(pid: number): Promise<string[] | undefined> 
       resolve(error === null || error.code === 1 ? (output.match(/(?<=^n).*/gm) ?? []) : undefined)
     })
   }).catch(ignoring('start lsof', UNREADABLE))
-}
-
-/** Makes the worker emit `SIGTERM`. The worker must have called `acceptTermination`. */
-export function terminate(worker: Worker): void {
-  if (HAS_SIGNALS) worker.process.kill('SIGTERM')
-  else worker.send({ vivarium: TERMINATE }, () => undefined)
-}
-
-/** @param own The worker that this process is. */
-export function acceptTermination(own: Worker): void {
-  if (HAS_SIGNALS) return
-  own.on('message', (message: { readonly vivarium?: unknown } | null | undefined) => {
-    if (message?.vivarium === TERMINATE) terminateSelf()
-  })
 }
 
 /** Calls the listeners for `SIGTERM`. Without any, the process ends. */

@@ -31,7 +31,7 @@ export interface DrainOptions {
    * names the remaining jobs, the session is closed, and `drain` resolves with `false`. Closing can
    * take another 2,000 ms.
    *
-   * @default 7000
+   * @default 7000. In a worker, it follows `stopTimeout` (`vivarium start --stop-timeout`).
    */
   readonly timeout?: number | undefined
 }
@@ -49,7 +49,7 @@ interface Drainable {
 
 export function drainTimeoutMs(options: DrainOptions | undefined): number {
   checkOptions(options, { timeout: true })
-  const timeoutMs = options?.timeout ?? DRAIN_TIMEOUT_MS
+  const timeoutMs = options?.timeout ?? supervision()?.timeoutMs ?? DRAIN_TIMEOUT_MS
   checkDuration('timeout', timeoutMs, 0, TIMEOUT_MS_MAX)
   return timeoutMs
 }
@@ -108,6 +108,7 @@ async function closeAfterJobs(
   const { clock } = session
   const extension = supervision()?.extension
   if (extension !== undefined) await Promise.race([extension, jobs.currentEnded()])
+  supervision()?.allow(timeoutMs)
   let stop = (): void => undefined
   await new Promise<void>((resolve) => {
     const onState = (): void => {

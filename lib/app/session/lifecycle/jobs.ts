@@ -41,12 +41,12 @@ interface Shutdown {
 }
 
 export class Jobs {
-  /** Counts background work, such as a queue's worker, that the program cannot await. */
-  unawaitedWork = 0
   /**
    * Keeps the session object for a shutdown (open-sessions.ts), even if the program has dropped it.
    */
   owner: object | undefined
+  /** True once a shutdown has stopped waiting for writes that were called. Set on `all`. */
+  hasCutOffWrites = false
   readonly calls: ProgramCalls
   readonly #parent: Jobs | undefined
   readonly #running = new TransientSet<Job>()
@@ -101,11 +101,6 @@ export class Jobs {
 
   get size(): number {
     return this.#running.size
-  }
-
-  /** True if a consumer, a schedule or the like has been started. */
-  get awaitsWork(): boolean {
-    return this.unawaitedWork > 0 || [...this.#running].some(({ isStandby }) => isStandby)
   }
 
   /** The names of the running jobs, each once. */
@@ -226,7 +221,10 @@ export class Jobs {
     const startedAt = clock.mono()
     const writesMs = Math.ceil(timeoutMs * WRITES_SHARE)
     const closed = new Promise<void>((resolve) => {
-      const timer = clock.setTimer(writesMs, resolve)
+      const timer = clock.setTimer(writesMs, () => {
+        if (this.all.shutdown !== undefined) this.all.hasCutOffWrites = true
+        resolve()
+      })
       void writes.then(() => {
         clock.clearTimer(timer)
         resolve()

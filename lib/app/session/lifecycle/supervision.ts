@@ -18,19 +18,33 @@ export interface Supervision {
   /** Tells the protocol versions of the program's copy, and returns those of the preload. */
   hello(range: ProtocolRange): ProtocolRange
   /**
-   * Set during the time of `--drain-timeout`, and resolves at its end. Meanwhile a shutdown waits
-   * for its jobs before its own timeout begins.
+   * The real path of the folder that the next deployment replaces, if the primary follows a link.
+   */
+  readonly release: string | undefined
+  /** How often the primary has restarted a worker, apart from reloads. */
+  readonly restarts: number
+  /** The timeout of a shutdown or a drain, unless the program passes its own. */
+  readonly timeoutMs: number
+  /**
+   * Set during the time of `drainTimeout`, and resolves at its end. Meanwhile a shutdown waits for
+   * its jobs before its own timeout begins.
    */
   readonly extension: Promise<void> | undefined
+  /** True if the process is stopped for its memory, so that a job that is cut off has crashed. */
+  readonly blamesJobs: boolean
+  /** Tells that a shutdown begins a wait of at most this time, in which it must not be killed. */
+  allow(waitMs: number): void
+  /** Tells that the last save to an archive has begun. */
+  saving(save: Promise<unknown>): void
   /** Tells what a shutdown no longer waits for, which may be nothing. */
   cutOff(work: RunningWork): void
   /**
-   * Called before a `join` that founds an ensemble if `dir` has no data. Rejects if the process
-   * would lose the data of its service by that.
+   * Called before each `join`. Ends the process if it would start empty in place of its service's
+   * data.
+   *
+   * @param mayFound True if the `join` founds an ensemble, unless `dir` has data.
    */
-  checkFounding(dir: string): Promise<void> | undefined
-  /** Called by each `join`, after any check. Returns the function to call at the join's end. */
-  beginJoin(): () => void
+  beforeJoin(dir: string, mayFound: boolean): void
 }
 
 export function supervision(): Supervision | undefined {

@@ -123,6 +123,17 @@ export function excuse(attempt: Attempt): void {
   })
 }
 
+/** Makes the close of the session count as a crash of the item. A close executes no will. */
+export function blame(attempt: Attempt): void {
+  const { claim, delivery } = attempt
+  if (delivery === undefined || hasRecord(attempt)) return
+  const { session, queue, item } = claim
+  const ops = [op.check(pathIn(queue, LOCKS, item.name)), op.create(delivery, '')]
+  multiInFolders(session, ops, item.isTemporary).catch(
+    ignoring('record a crash of a job', 'NO_NODE', 'NODE_EXISTS', 'QUOTA_EXCEEDED', INTERRUPTED),
+  )
+}
+
 /**
  * Deletes the delivery record and then the lock, so that the next consumer does not count the
  * record as a crash. Never rejects.
