@@ -9,12 +9,16 @@ import { request } from './support.js'
 /** A limit only for tests that hang. */
 export const HANG_MS = 240_000
 
-/** Answers with its version, the version in its working directory, and a stored count. */
+/**
+ * Answers with its version, the version in its working directory, and a stored count. It runs `rest`
+ * when it listens, just before `ready()`.
+ */
 export const service = (version: string, rest = '', dir = ''): string => `
   import { existsSync, readFileSync } from 'node:fs'
   import { createServer } from 'node:http'
   import { setTimeout as delay } from 'node:timers/promises'
   import { gracefulShutdown, open } from 'vivarium'
+  import { ready } from 'vivarium/cluster'
   const shared = await open(${dir})
   shared.queue('jobs').work(async () => {
     console.log('the job begins')
@@ -28,7 +32,7 @@ export const service = (version: string, rest = '', dir = ''): string => `
     else response.end('${version} ' + readFileSync('version'))
   })
   gracefulShutdown(shared, { server, timeout: ${HANG_MS} })
-  server.listen(process.env.PORT, '127.0.0.1', () => { ${rest} })`
+  server.listen(process.env.PORT, '127.0.0.1', () => { ${rest}; ready() })`
 
 interface Site {
   readonly root: string

@@ -5,16 +5,22 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { rootPath } from '../../support.js'
 
-/** Writes a program of an application into that directory. It joins, and then runs `rest`. */
+/** Returns the URL of an entry point of the package, for a program outside of the repository. */
+export function moduleUrl(name: string): string {
+  return pathToFileURL(rootPath(`dist/module/${name}.js`)).href
+}
+
+/** Writes a program of an application into that directory. It joins, runs `rest`, and is ready. */
 export function writeProgram(dir: string, rest: string, resume = false): string {
   const path = join(dir, 'program.mjs')
-  const library = pathToFileURL(rootPath('dist/module/index.js')).href
   writeFileSync(
     path,
-    `import { join } from '${library}'
+    `import { join } from '${moduleUrl('index')}'
+     import { ready as announce } from '${moduleUrl('cluster')}'
      const { VIVARIUM_DIR: dir, VIVARIUM_SIZE: size } = process.env
      const zk = await join({ dir, size: Number(size), resume: ${resume} })
-     ${rest}`,
+     ${rest}
+     announce()`,
   )
   return path
 }
