@@ -9,7 +9,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join as joinPath } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { startWorkers } from 'vivarium/cluster'
+import { ready, startWorkers } from 'vivarium/cluster'
 import { join } from 'vivarium'
 
 const WORKERS = Number(process.argv[2] ?? 8)
@@ -32,7 +32,8 @@ async function deploy(): Promise<void> {
   const dir = await mkdtemp(joinPath(tmpdir(), 'vivarium-example-'))
   try {
     const exec = new URL(import.meta.url)
-    await using workers = await startWorkers({ workers: WORKERS, dir, size: SIZE, exec })
+    const options = { workers: WORKERS, dir, size: SIZE, exec, minUptime: 500 }
+    await using workers = await startWorkers(options)
     const tallies = talliesOf(2 * WORKERS)
     console.log(`${WORKERS} processes write, ${SIZE} of them vote; each is replaced`)
     const start = performance.now()
@@ -81,6 +82,7 @@ async function write(dir: string): Promise<void> {
 
   const zk = await join({ dir, size: SIZE })
   const path = await zk.create('/writer-', '', { sequential: true })
+  ready()
   let last = performance.now()
   while (!isLeaving) {
     try {

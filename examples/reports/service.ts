@@ -12,6 +12,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import express from 'express'
 import { gracefulShutdown, open } from 'vivarium'
+import { ready } from 'vivarium/cluster'
 
 const { PORT: port = '8080' } = process.env
 const PAGE = fileURLToPath(new URL('../../../examples/reports/page', import.meta.url))
@@ -116,3 +117,4 @@ const sendError: express.ErrorRequestHandler = (error, _request, response, next)
 app.use(sendError)
 
 gracefulShutdown(shared, { server: createServer(app).listen(Number(port), '127.0.0.1') })
+ready()

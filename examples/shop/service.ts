@@ -20,6 +20,7 @@ import { RateLimitStore } from 'vivarium/adapters/express-rate-limit'
 import { SessionStore } from 'vivarium/adapters/express-session'
 import { KeyvStore } from 'vivarium/adapters/keyv'
 import { createAdapter } from 'vivarium/adapters/socket.io'
+import { ready } from 'vivarium/cluster'
 
 declare module 'express-session' {
   interface SessionData {
@@ -138,3 +139,4 @@ io.on('connection', (socket) => {
 server.listen(Number(port), '127.0.0.1')
 
 gracefulShutdown(shared, { server: [server, () => io.close()] })
+ready()

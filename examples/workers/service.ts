@@ -7,6 +7,7 @@
  */
 import { createServer } from 'node:http'
 import { gracefulShutdown, join, ZooKeeperError } from 'vivarium'
+import { ready } from 'vivarium/cluster'
 
 const { VIVARIUM_DIR: dir = './data', PORT: port = '8080' } = process.env
 
@@ -35,3 +36,5 @@ server.listen(Number(port))
 
 // It handles SIGINT, which pm2 sends, and SIGTERM, which other supervisors send.
 gracefulShutdown(zk, { server })
+// `startWorkers` needs this call for a rolling restart. Under the others, it does nothing.
+ready()
