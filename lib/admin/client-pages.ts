@@ -15,7 +15,7 @@ import { READ_REFUSED, ignoring } from '../app/api/ignored-errors.js'
 import { JSON_TYPE } from './answer.js'
 import { hasToken } from './guard.js'
 import { JobMetrics } from './job-metrics.js'
-import { metricsAnswer, metricsLines } from './metrics-text.js'
+import { metricsAnswer, metricsLines, supervisorMetrics } from './metrics-text.js'
 import { health } from './pages.js'
 import type { Pages } from './pages.js'
 import { fetchExtras } from './queue-extras.js'
@@ -61,6 +61,7 @@ export function clientPages(session: Coordinator, token: Token): Pages {
         const metrics = {
           established: Number(session.state === 'connected'),
           ...expiryMetricsOf(session.origin?.tlsExpiryMs?.()),
+          ...supervisorMetrics(),
         }
         return metricsAnswer([
           ...metricsLines([{ metrics, jobs: jobs.figures() }], isNamed),

@@ -2,6 +2,7 @@
  * Formats the metrics of members, including their histograms and job counts, in the text format of
  * Prometheus.
  */
+import { supervision } from '../app/session/lifecycle/supervision.js'
 import type { HistogramCounts } from './durations.js'
 import type { JobFigures, JobSeries } from './job-metrics.js'
 import type { Answer } from './answer.js'
@@ -114,6 +115,11 @@ const METRICS: Readonly<Record<string, readonly [name: string, kind: Kind, help:
     'gauge',
     'Unix time at which the first needed certificate or revocation list expires.',
   ],
+  workerRestarts: [
+    'worker_restarts_total',
+    'counter',
+    'Times that the primary of this process restarted any of its workers, apart from reloads.',
+  ],
   answers: ['member_answers', 'gauge', '0 if the process of this member lives and is silent.'],
 }
 
@@ -141,6 +147,12 @@ export interface Figures {
 
 /** True if the client may see this path, so that its queue or schedule can have its own series. */
 export type IsNamed = (path: string) => boolean
+
+/** Only a worker of `vivarium start` or `startWorkers` has these metrics. */
+export function supervisorMetrics(): Figures['metrics'] {
+  const workerRestarts = supervision()?.restarts
+  return workerRestarts === undefined ? {} : { workerRestarts }
+}
 
 export function metricsAnswer(lines: readonly string[]): Answer {
   return { status: 200, type: PROMETHEUS, body: `${lines.join('\n')}\n` }

@@ -21,7 +21,7 @@ import type { Directory } from './directory.js'
 import { Durations } from './durations.js'
 import { Endpoints } from './endpoints.js'
 import { JobMetrics } from './job-metrics.js'
-import { metricsAnswer, metricsLines } from './metrics-text.js'
+import { metricsAnswer, metricsLines, supervisorMetrics } from './metrics-text.js'
 import type { Figures, IsNamed } from './metrics-text.js'
 import { queueLines, summarize } from './queue-metrics.js'
 import type { QueueSummary } from './queue-metrics.js'
@@ -130,7 +130,7 @@ export class Metrics {
 
   #own(): Figures {
     return {
-      metrics: this.#replica.metrics(),
+      metrics: { ...this.#replica.metrics(), ...supervisorMetrics() },
       histograms: this.#durations.histograms(),
       jobs: this.#jobs.figures(),
     }
@@ -175,7 +175,13 @@ export class Metrics {
     this.#notes.write({
       endpoints: this.#endpoints.all,
       instance: process.env['NODE_APP_INSTANCE'],
-      metrics: { sessions, watches, ephemerals, ...Object.fromEntries(local) },
+      metrics: {
+        sessions,
+        watches,
+        ephemerals,
+        ...Object.fromEntries(local),
+        ...supervisorMetrics(),
+      },
       histograms: this.#durations.histograms(),
       jobs: this.#jobs.figures(),
     } satisfies Note)

@@ -12,6 +12,7 @@ import type { MembersReport } from '../../../lib/admin/console/member-report.js'
 import type { SessionsReport } from '../../../lib/admin/console/session-report.js'
 import { startWorkers } from '../../../lib/cluster/index.js'
 import { stoppedAmong } from '../../../lib/cluster/stopped-processes.js'
+import { serve } from '../../../lib/gateway/index.js'
 import { join } from '../../../lib/index.js'
 import type { Status } from '../../../lib/index.js'
 import { ensemble } from '../../virtual-time.js'
@@ -97,6 +98,38 @@ test('every way to scrape workers counts each member once, also a hosted leader'
   t.is(seriesOf(body, 'member_answers')[`{member="${statuses[index]?.id}"}`], 0)
 })
 
+for (const form of ['replicas', 'clients'])
+  test(`workers that are ${form} count a crash as a restart, and no reload`, async (t) => {
+    t.timeout(180_000)
+    const [dir, port] = [temporaryDirectory(t), await freePorts(4)]
+    const zk = await join({ dir })
+    t.teardown(() => zk.close())
+    const gateway = await serve(zk.replica, { port: port + 3, host: '127.0.0.1' })
+    t.teardown(() => gateway.close())
+    const workers = await startWorkers({
+      workers: 2,
+      minUptime: 0,
+      exec: new URL('metrics-worker.js', import.meta.url),
+      args: [form === 'replicas' ? dir : '', String(port)],
+      env: form === 'replicas' ? {} : { VIVARIUM_CONNECT: `127.0.0.1:${port + 3}` },
+    })
+    t.teardown(() => workers.close())
+    /** Asks the shared port, and the port of each worker. */
+    const allReport = async (restarts: number): Promise<boolean> => {
+      const bodies = await Promise.all([0, 1, 2].map((n) => scrape(port + n).catch(() => '')))
+      return bodies.every((body) => {
+        const values = Object.values(seriesOf(body, 'worker_restarts_total'))
+        return values.length > 0 && values.every((value) => value === restarts)
+      })
+    }
+    await eventually('all report no restart', () => allReport(0))
+    process.kill(workers.status()[0]!.pid!, 'SIGKILL')
+    await eventually('all report the crash', () => allReport(1))
+    await workers.restart()
+    await eventually('the new processes report it', () => allReport(1))
+    t.regex(await scrape(port), /^# TYPE vivarium_worker_restarts_total counter$/m)
+  })
+
 test('a replica in memory is its whole directory', async (t) => {
   const world = await ensemble({ size: 1 })
   t.teardown(() => world.close())
@@ -104,5 +137,6 @@ test('a replica in memory is its whole directory', async (t) => {
   t.teardown(() => handler.close())
   const { body } = await ask(handler, '/metrics?scope=directory')
   t.deepEqual(seriesOf(body, 'leading'), { '{member="1"}': 1 })
+  t.notRegex(body, /worker_restarts/, 'it has no supervisor')
   t.is((await ask(handler, '/metrics?scope=all')).status, 400)
 })
