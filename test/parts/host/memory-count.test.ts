@@ -5,9 +5,12 @@ import { countCopies } from '../../../lib/shell/host/memory-limit.js'
 const ONE = { processes: 1, copies: 2 }
 const TWO = { processes: 2, copies: 4 }
 
-test('all processes of one worker count once, and other processes each', (t) => {
-  t.deepEqual(countCopies([1, 2, 3].map((pid) => ({ pid, worker: 'a' }))), ONE)
-  t.deepEqual(countCopies([1, 2].map((pid) => ({ pid, worker: `${pid}` }))), TWO)
+test('workers count one more process, before and during a reload, and other processes do not', (t) => {
+  const three = { processes: 3, copies: 6 }
+  t.deepEqual(countCopies([{ pid: 1, worker: 'a' }]), TWO)
+  t.deepEqual(countCopies([1, 2, 3].map((pid) => ({ pid, worker: 'a' }))), TWO)
+  t.deepEqual(countCopies([1, 2].map((pid) => ({ pid, worker: `${pid}` }))), three)
+  t.deepEqual(countCopies([{ pid: 1 }, { pid: 2, worker: 'a' }]), three)
   t.deepEqual(countCopies([{ pid: 1 }, { pid: 2 }]), TWO)
 })
 

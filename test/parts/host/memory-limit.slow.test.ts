@@ -1,10 +1,11 @@
 /** The limit on the state: its default, and what an application sees of it. */
-import { spawn } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join as joinPath } from 'node:path'
 import test from 'ava'
+import { onSmallMachine } from '../../../benchmarks/harness/small-machine.js'
 import { STATE_BYTES_DEFAULT_MIN } from '../../../lib/core/base/limits.js'
 import { MemoryLimit, fittingBytes } from '../../../lib/shell/host/memory-limit.js'
 import { WORKER_VARIABLE } from '../../../lib/shell/directory/memory-use.js'
@@ -14,7 +15,7 @@ import { Queue } from '../../../lib/recipes/index.js'
 import { Tree } from '../../../lib/core/tree/tree.js'
 import { eventually, temporaryDirectory } from '../../support.js'
 import { Remote } from '../../system/remote.js'
-import { onLinux } from '../../systems.js'
+import { onLinux, where } from '../../systems.js'
 
 const MIB = 1024 * 1024
 const DATA = { bytes: 1000, dataBytes: 950 }
@@ -88,14 +89,33 @@ onLinux(
     t.is(await percentAt(successor), 100)
     await Remote.join(t, { dir }, { internals: { isVisitor: true, isCommand: true } })
     t.is(await percentAt(successor), 100)
-    // The adopted voter puts its database back, and loads a tree of its own from it.
+    // The worker and the room for a reload count four copies. The adopted voter puts its database back, and loads a tree of its own from it.
     rmSync(joinPath(dir, '1.db'))
-    await eventually('a third copy counts', async () => (await percentAt(successor)) === 67)
+    await eventually('a third copy counts', async () => (await percentAt(successor)) === 80)
     // Like the children of a worker, these two have only inherited a name.
-    for (const percent of [40, 29]) {
+    for (const percent of [57, 44]) {
       await Remote.join(t, { dir }, { env: { [WORKER_VARIABLE]: '0:1' } })
       t.true((await percentAt(successor)) <= percent)
     }
+  },
+)
+
+where(spawnSync('unshare', ['--map-root-user', '--mount', 'true']).status === 0)(
+  'a worker leaves room for a reload, and opens data that is above its limit',
+  async (t) => {
+    t.timeout(180_000)
+    const [dir, wrapper] = [temporaryDirectory(t), onSmallMachine(160, temporaryDirectory(t))]
+    const alone = await Remote.join(t, { dir }, { wrapper })
+    await alone.call('create', '/data', '')
+    await alone.call('createMany', '/data', 0, 12, 900_000)
+    await alone.call('close')
+    const env = { [WORKER_VARIABLE]: `${process.pid}:1` }
+    const worker = await Remote.join(t, { dir }, { wrapper, env })
+    const children = await worker.call('children', '/data')
+    t.is(children.length, 12)
+    await t.throwsAsync(worker.call('create', '/more', ''), { code: 'QUOTA_EXCEEDED' })
+    for (const name of children.slice(6)) await worker.call('delete', `/data/${name}`)
+    await t.notThrowsAsync(worker.call('create', '/more', ''))
   },
 )
 
