@@ -4,8 +4,8 @@
  * the process got there: Next.js changes its directory itself, and a service manager resolves
  * links.
  */
-import { existsSync } from 'node:fs'
-import { basename, dirname, join } from 'node:path'
+import { existsSync, realpathSync } from 'node:fs'
+import { basename, dirname, join, resolve } from 'node:path'
 import { hasDatabase } from '../../shell/directory/directory-link.js'
 import { badArguments } from '../api/arguments.js'
 import { ignore } from '../api/ignored-errors.js'
@@ -20,8 +20,9 @@ const COMMON_NAMES: readonly string[] = ['dist', 'build']
 const NEXT_MANIFEST = 'required-server-files.json'
 const OPTION_ADVICE = 'If the program passes a directory to open or join, change it there instead'
 
-/** @param real The real path of the directory. */
-export function checkOutsideDeployment(real: string): void {
+/** @param dir The data directory, which need not exist yet. */
+export function checkOutsideDeployment(dir: string): void {
+  const real = futureRealPathOf(resolve(dir))
   for (let folder = dirname(real); folder !== dirname(folder); folder = dirname(folder)) {
     // If the body ended with `return`, Turbopack would drop the import for the loop's update.
     if (folder === supervision()?.release || currentLinkOf(folder) !== undefined)
@@ -36,8 +37,14 @@ export function currentLinkOf(folder: string): string | undefined {
   return basename(dirname(folder)) === 'releases' && exists(link) ? link : undefined
 }
 
+function futureRealPathOf(path: string): string {
+  if (exists(path)) return realpathSync(path)
+  const parent = dirname(path)
+  return parent === path ? path : join(futureRealPathOf(parent), basename(path))
+}
+
 function report(real: string, folder: string, event: string, place: string): void {
-  if (!hasDatabase(real)) {
+  if (!exists(real) || !hasDatabase(real)) {
     throw badArguments(
       `the new data directory ${real} is inside ${folder}, which the next ${event} may delete. Set VIVARIUM_DIR to an absolute path outside the ${place}. ${OPTION_ADVICE}`,
     )
