@@ -12,11 +12,20 @@ interface Answer {
   readonly pid: number
 }
 
+/** A port on loopback, or the path of a Unix socket. */
+type Address = number | string
+
 /** One request, without a retry. Without an agent, it opens a new connection. */
-export async function ask(port: number, path = '/', agent: Agent | false = false): Promise<Answer> {
+export async function ask(
+  address: Address,
+  path = '/',
+  agent: Agent | false = false,
+): Promise<Answer> {
+  const target =
+    typeof address === 'string' ? { socketPath: address } : { host: '127.0.0.1', port: address }
   const signal = AbortSignal.timeout(TIMEOUT_MS)
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    get({ host: '127.0.0.1', port, path, agent, signal }, resolve).on('error', reject)
+    get({ ...target, path, agent, signal }, resolve).on('error', reject)
   })
   if (response.statusCode === 200) return (await json(response)) as Answer
   response.resume()
@@ -31,12 +40,12 @@ export class Load {
   readonly #agent = new Agent({ keepAlive: true, scheduling: 'fifo', timeout: TIMEOUT_MS })
   readonly #timer: NodeJS.Timeout
 
-  constructor(port: number) {
+  constructor(address: Address) {
     let tick = 0
     this.#timer = setInterval(() => {
       tick += 1
-      this.#track('new', ask(port, tick % TICKS_PER_JOB === 0 ? `/jobs/${tick}` : '/'))
-      this.#track('keep-alive', ask(port, '/', this.#agent))
+      this.#track('new', ask(address, tick % TICKS_PER_JOB === 0 ? `/jobs/${tick}` : '/'))
+      this.#track('keep-alive', ask(address, '/', this.#agent))
     }, TICK_MS)
   }
 

@@ -1,8 +1,9 @@
 /**
- * Good and broken reloads of `vivarium start` under writes, in a state that is 70 % full. The exit
- * code is 1 if a write fails, the limit falls, or memory or disk grow.
+ * Good and broken reloads of `vivarium start` under requests and writes, in a state that is 70 % full. The exit
+ * code is 1 if a request or a write fails, the limit falls, or memory or disk grow.
  *
  *   npm run long -- reloads [--reloads 20] [--workers 1] [--memory-mib 512] [--znode-bytes 10000]
+ *                           [--unix-socket] [--only-good]
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -13,7 +14,8 @@ import { createInterface } from 'node:readline'
 import { parseArgs } from 'node:util'
 import { onSmallMachine } from '../../../benchmarks/harness/small-machine.js'
 import '../../guard.js'
-import { eventually, pause, rootPath } from '../../support.js'
+import { eventually, freePorts, pause, rootPath } from '../../support.js'
+import { Load } from '../pm2/load.js'
 
 const MIB = 2 ** 20
 const RELEASES = ['crashes', 'good', 'good', 'killed', 'good'] as const
@@ -28,16 +30,19 @@ const { values } = parseArgs({
     workers: { type: 'string', default: '1' },
     'memory-mib': { type: 'string', default: '512' },
     'znode-bytes': { type: 'string', default: '10000' },
+    'unix-socket': { type: 'boolean' },
+    'only-good': { type: 'boolean' },
   },
 })
 for (const [name, value] of Object.entries(values)) {
-  if (/^[1-9]\d*$/.test(value)) continue
+  if (typeof value === 'boolean' || /^[1-9]\d*$/.test(value)) continue
   console.error(`--${name} must be a positive whole number, not ${value}`)
   process.exit(2)
 }
 
 const cwd = mkdtempSync(join(tmpdir(), 'vivarium-reloads-'))
 const dir = join(cwd, 'data')
+const address = values['unix-socket'] ? join(cwd, 'web.sock') : await freePorts(1)
 const deploy = (release: string): void => writeFileSync(join(cwd, 'release'), release)
 deploy('first')
 
@@ -50,6 +55,7 @@ const flags = [
   '300000ms',
   '--',
   values['znode-bytes'],
+  String(address),
 ]
 const primary = spawn(unshare, [...small, process.execPath, ...start, ...flags], { cwd })
 process.once('SIGINT', () => process.exit(1))
@@ -114,10 +120,11 @@ await eventually('the service starts', () => {
 deploy('good')
 await eventually('the state is filled', () => writes.length > 20, 300_000)
 print('MiB', 'writes', 'state', 'limit', 'peak', 'memory', 'disk', 'databases')
+const load = new Load(address)
 const first = await measure('start')
 const rows = [first]
 for (let index = 0; index < Number(values.reloads); index += 1) {
-  const release = RELEASES[index % RELEASES.length]!
+  const release = values['only-good'] ? 'good' : RELEASES[index % RELEASES.length]!
   deploy(release)
   const reload = spawn(process.execPath, [CLI, 'reload', '--dir', dir], { stdio: 'ignore' })
   const [code] = await once(reload, 'exit')
@@ -132,6 +139,10 @@ for (let index = 0; index < Number(values.reloads); index += 1) {
   rows.push(row)
 }
 clearInterval(sampler)
+await load.stop()
+console.log(`${load.sent} requests, ${load.refused} refused, ${load.failures.length} failed`)
+if (load.refused > 0) faults.push('a connection was refused')
+faults.push(...load.failures.map((cause) => `a request has failed: ${cause}`))
 const replaced = rows.slice(RELEASES.indexOf('good') + 1)
 for (const name of ['memory', 'disk'] as const) {
   const peakOf = (some: Row[]): number => Math.max(...some.map((row) => row[name]))
@@ -139,6 +150,7 @@ for (const name of ['memory', 'disk'] as const) {
   if (peakOf(late) > GROWTH_MAX * peakOf(early)) faults.push(`the ${name} has grown`)
 }
 primary.kill('SIGTERM')
-await once(primary, 'close')
+const [exitCode] = await once(primary, 'close')
+if (exitCode !== 0) faults.push(`the service has exited with ${exitCode}`)
 console.log(faults.length === 0 ? 'passed' : [output, ...new Set(faults)].join('\n'))
 process.exitCode = faults.length === 0 ? 0 : 1

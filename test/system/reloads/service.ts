@@ -1,8 +1,9 @@
 /**
  * A worker that fills the state once, and then replaces logins. It prints a line for each write.
- * The file `release` says whether it is good, crashes, or is killed before it is ready.
+ * Each request also writes. The file `release` says whether it is good, crashes, or is killed before it is ready.
  */
 import { readFileSync } from 'node:fs'
+import { createServer } from 'node:http'
 import { setTimeout as pause } from 'node:timers/promises'
 import { ready } from '../../../lib/cluster/index.js'
 import { gracefulShutdown, open } from '../../../lib/index.js'
@@ -10,13 +11,27 @@ import type { Session, Status } from '../../../lib/index.js'
 
 const FULL_SHARE = 0.7
 const LOGINS = 100
+/** So long that a request is under way whenever a process stops. */
+const REQUEST_MS = 100
 
-const data = Buffer.alloc(Number(process.argv[2]), 1)
+const [znodeBytes, address = ''] = process.argv.slice(2)
+const data = Buffer.alloc(Number(znodeBytes), 1)
 const release = readFileSync('release', 'utf8')
 const shared = await open({ timeout: 300_000 })
 if (release === 'crashes') throw new Error('this release is broken')
 if (release === 'killed') process.kill(process.pid, 'SIGKILL')
-gracefulShutdown(shared)
+const server = createServer((_request, response) => {
+  pause(REQUEST_MS)
+    .then(() => shared.store<number>('requests').add('all'))
+    .then(
+      (count) => response.end(JSON.stringify(count)),
+      () => response.writeHead(500).end(),
+    )
+})
+server.listen(
+  /^\d+$/.test(address) ? { host: '127.0.0.1', port: Number(address) } : { path: address },
+)
+gracefulShutdown(shared, { server })
 const zk = shared.zk as Session
 const status = (): Status => zk.replica.status()
 ready()
