@@ -683,7 +683,7 @@ export const REAL_ROWS: readonly Row<RealScene>[] = [
       if (name !== TENANTS[0]) return see()
       const exec = join(dir, 'worker.mjs')
       const library = pathToFileURL(join(BUILD, 'dist/module/index.js')).href
-      writeFileSync(exec, `await (await import('${library}')).open()`)
+      writeFileSync(exec, `await (await import('${library}')).open(); process.send('ready')`)
       const { startWorkers } = await load('lib/cluster/index')
       const workers = await tenant.run('starter', () =>
         startWorkers({ dir: join(dir, 'workers'), workers: 1, exec }),

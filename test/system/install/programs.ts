@@ -29,7 +29,7 @@ ${WORK}`
 const PARTS = `
 async function main() {
   const { join } = vivarium
-  if (cluster.isWorker) return void await join({ dir: process.env.VIVARIUM_DIR })
+  if (cluster.isWorker) return join({ dir: process.env.VIVARIUM_DIR }).then(ready)
   const dir = process.argv[2]
   const zk = await join({ dir })
   const server = createServer(admin(zk)).listen(0, '127.0.0.1')
@@ -41,7 +41,7 @@ async function main() {
   const end = new AbortController()
   await schedule(zk, 'job', '* * * * * *', () => end.abort(), { signal: end.signal }).catch(() => undefined)
   await zk.close()
-  const workers = await startWorkers({ dir: dir + '/workers', exec: process.argv[1] })
+  const workers = await startWorkers({ dir: dir + '/workers', exec: process.argv[1], workers: 1 })
   await workers.close()
   console.log(page.status, await page.text().then((text) => text.includes('<title>')), end.signal.aborted)
 }
@@ -54,7 +54,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import * as vivarium from 'vivarium'
 import { admin } from 'vivarium/admin'
-import { startWorkers } from 'vivarium/cluster'
+import { ready, startWorkers } from 'vivarium/cluster'
 import { schedule } from 'vivarium/recipes'
 ${PARTS}`
 
@@ -64,7 +64,7 @@ const { once } = require('node:events')
 const { createServer } = require('node:http')
 const vivarium = require('vivarium')
 const { admin } = require('vivarium/admin')
-const { startWorkers } = require('vivarium/cluster')
+const { ready, startWorkers } = require('vivarium/cluster')
 const { schedule } = require('vivarium/recipes')
 ${PARTS}`
 

@@ -7,6 +7,7 @@ import { readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { setTimeout as pause } from 'node:timers/promises'
 import { admin } from 'vivarium/admin'
+import { ready } from 'vivarium/cluster'
 import { gracefulShutdown, open } from 'vivarium'
 import type { Session } from 'vivarium'
 import { ID_EVERY, LARGE, WORKERS, keyOf, valueOf } from './workload.js'
@@ -116,4 +117,5 @@ const running = Promise.all([
   repeat('get', () => logins.get(`${process.pid}`)),
 ])
 gracefulShutdown(shared, { server })
+ready()
 await running

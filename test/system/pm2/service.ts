@@ -33,13 +33,13 @@ const server = createServer((request, response) => {
 const { SHUTDOWN_MS } = process.env
 gracefulShutdown(opening, { server, timeout: SHUTDOWN_MS ? Number(SHUTDOWN_MS) : undefined })
 const jobs = (await opening).queue<string>('jobs')
+jobs.work(runJob, { concurrency: 8 })
 
 server.listen(Number(port), '127.0.0.1', () => {
   note('listening', process.pid)
   if (!release.isNeverReady) process.send?.('ready')
   if (release.crashesLate) setTimeout(crash, LATE_CRASH_MS)
 })
-jobs.work(runJob, { concurrency: 8 })
 
 async function handle(path: string): Promise<void> {
   await delay(REQUEST_MS)

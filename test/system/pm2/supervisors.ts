@@ -41,7 +41,7 @@ function vivarium(scope: Scope, site: Site): Supervisor {
   return {
     async start(workers, hasLongJobs) {
       const flags = ['--workers', `${workers}`, '--max-memory', MAX_MEMORY]
-      flags.push('--wait-ready', '--ready-timeout', `${READY_MS}ms`, '--hang-timeout', '5s')
+      flags.push('--ready-timeout', `${READY_MS}ms`, '--hang-timeout', '5s')
       if (hasLongJobs) flags.push('--drain-timeout', `${DRAIN_MS}ms`)
       const args = ['start', join(site.current, 'service.mjs'), ...flags]
       primary = Child.start(scope, cli, args, { cwd: site.root, env: site.env })

@@ -39,8 +39,6 @@ const workers = await startWorkers({
   exec: rootPath('dist/examples/reports/service.js'),
   execArgv: ['--import', new URL('journal.js', import.meta.url).href],
   env: { PORT: String(port), JOURNAL: journal },
-  overlap: true,
-  maxRestartDelay: 50,
 })
 const customers = new Customers(port)
 const killed = new Set<number | undefined>()

@@ -9,6 +9,7 @@ import type { Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'vivarium'
 import { admin } from 'vivarium/admin'
+import { ready } from 'vivarium/cluster'
 import { Counter } from 'vivarium/recipes'
 import { codeOf } from '../../../lib/core/base/kind.js'
 import { Endless } from './endless.js'
@@ -100,6 +101,7 @@ process.on('message', ({ question, name, argument }: Question) => {
       (error: unknown) => process.send?.({ question, error: String(error) }),
     )
 })
+ready()
 
 function portOf(server: Server): number {
   return (server.address() as AddressInfo).port

@@ -99,7 +99,7 @@ export class Service {
       const starts = (await open()).store('starts')
       await starts.add('all')
       createServer(async (_, response) => response.end(JSON.stringify([process.pid, await starts.get('all')])))
-        .listen(process.env.PORT, '127.0.0.1')`,
+        .listen(process.env.PORT, '127.0.0.1', () => process.send('ready'))`,
     )
   }
 
