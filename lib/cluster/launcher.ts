@@ -14,7 +14,7 @@ import type { ProtocolRange } from '../core/protocol/upgrade.js'
 import { WORKER_VARIABLE } from '../shell/directory/memory-use.js'
 import { ownFile } from '../shell/thread/own-file.js'
 import { ClusterProcess } from './cluster-process.js'
-import { trackHandoffs } from './handoffs.js'
+import { afterExit, trackHandoffs } from './handoffs.js'
 import { CLOSING_MS, SERVICE_VARIABLE } from './messages.js'
 import type { ServiceState } from './messages.js'
 import type { Program } from './options.js'
@@ -99,7 +99,7 @@ export class Launcher {
         [WORKER_VARIABLE]: `${process.pid}:${this.#id}:${number}`,
         [SERVICE_VARIABLE]: JSON.stringify(service),
       })
-      if (ownsOutput) forwardOutput(worker.process)
+      if (ownsOutput) afterExit(worker.process, forwardOutput(worker.process))
       return worker
     } finally {
       cluster.setupPrimary({ ...before, cwd: before.cwd, stdio: before.stdio })

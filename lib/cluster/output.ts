@@ -44,12 +44,20 @@ export function blockOnOutput(): void {
   }
 }
 
-/** Forwards the output of a worker that was started with `workerStdio`. */
-export function forwardOutput({ stdout, stderr }: ChildProcess): void {
+/**
+ * Forwards the output of a worker that was started with `workerStdio`. Returns a function that
+ * completes its last line, for after its exit: a child of the worker may keep the pipes from
+ * ending.
+ */
+export function forwardOutput(child: ChildProcess): () => void {
+  const { stdout, stderr } = child
   // After `2>&1`, two streams would split each other's writes.
-  if (stdout)
-    forwardLines(stdout as Socket, pipeOf(1) === pipeOf(2) ? process.stderr : process.stdout)
-  if (stderr) forwardLines(stderr as Socket, process.stderr)
+  const target = pipeOf(1) === pipeOf(2) ? process.stderr : process.stdout
+  const ends = [
+    stdout && forwardLines(child, stdout as Socket, target),
+    stderr && forwardLines(child, stderr as Socket, process.stderr),
+  ]
+  return () => ends.forEach((endLine) => endLine?.())
 }
 
 /** True if the worker may be waiting for the reader of its output. */
@@ -63,14 +71,21 @@ export async function outputDelivered(): Promise<void> {
   await Promise.all(waiting.map((target) => new Promise((resolve) => target.write('', resolve))))
 }
 
-function forwardLines(source: Socket, target: Target): void {
+function forwardLines(child: ChildProcess, source: Socket, target: Target): () => void {
   // The service must outlive the reader of its log.
   if (!used.has(target)) target.on('error', ignoring('forward the output of a worker', 'EPIPE'))
   used.add(target)
   let partial: Buffer[] = []
   let partialBytes = 0
+  let backlogBytesMax = BACKLOG_BYTES_MAX
+  // The primary may end soon after the worker, so the rest must be read now. Only a child of the
+  // worker can reach the new limit.
+  child.once('exit', () => {
+    backlogBytesMax += BACKLOG_BYTES_MAX
+    source.resume()
+  })
   const write = (end: Buffer): void => {
-    const isFull = target.writableLength > BACKLOG_BYTES_MAX
+    const isFull = target.writableLength > backlogBytesMax
     if (isFull) source.pause()
     target.write(Buffer.concat([...partial, end]), isFull ? () => source.resume() : undefined)
     partial = []
@@ -84,7 +99,9 @@ function forwardLines(source: Socket, target: Target): void {
     if (partialBytes > LINE_BYTES_MAX) write(NEWLINE)
   })
   source.on('error', ignoring('read the output of a worker', 'ECONNRESET'))
-  source.on('end', () => partialBytes > 0 && write(NEWLINE))
+  const endLine = (): void => void (partialBytes > 0 && write(NEWLINE))
+  source.on('end', endLine)
   // A child process of the worker may keep the pipe open, but must not keep the primary running.
   source.unref()
+  return endLine
 }
