@@ -133,7 +133,7 @@ async function carryOut(
     }),
   ]
   try {
-    await awaitStart(service, tell)
+    await awaitStart({ ...service, readyMs: request.readyMs ?? service.readyMs }, tell)
     if (command === 'reload') {
       tell(`deploying ${program}`)
       await workers.reload(request, request.folder)

@@ -1,6 +1,5 @@
 // What `reload`, `scale` and `workers` print, with scripted workers behind a real control socket.
 import { EventEmitter } from 'node:events'
-import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { ExecutionContext } from 'ava'
 import type { Flags } from '../../../lib/cli/command.js'
@@ -10,13 +9,11 @@ import { Output } from '../../../lib/cli/output.js'
 import { reload, scale } from '../../../lib/cli/workers/control-client.js'
 import { serveControl } from '../../../lib/cli/workers/control-server.js'
 import { listWorkers } from '../../../lib/cli/workers/list.js'
-import { Child, eventually, temporaryDirectory } from '../../support.js'
+import type { ChangeOptions } from '../../../lib/cluster/supervisor/change.js'
+import { temporaryDirectory } from '../../support.js'
 import { onUnix } from '../../systems.js'
-import { CONNECTED } from '../cluster/connected.js'
-import { COMMAND } from './support.js'
 
 const timeout = '45s'
-const READY = `setInterval(() => {}, 1000); ${CONNECTED}`
 const HEALTHY = {
   worker: 1,
   pid: 10,
@@ -27,6 +24,7 @@ const HEALTHY = {
   memoryGrowthBytes: 2 ** 20,
   eventLoopDelayMs: 1999,
   release: '/r',
+  offers: [],
   problem: null,
   lastRestart: null,
 }
@@ -58,7 +56,7 @@ async function printed(
 
 interface Script {
   readonly supervisor?: object
-  readonly restart?: (notify: (notice: object) => void) => void
+  readonly restart?: (notify: (notice: object) => void, launch: () => void) => void
 }
 
 /**
@@ -69,20 +67,23 @@ function primary(t: ExecutionContext, dir: string, name: string, script: Script 
   const supervisor = {
     isStarting: false,
     health: () => [HEALTHY],
-    overlapWarning: () => undefined,
+    data: [],
     awaited: () => [],
     onNotice: (listener: () => void) =>
       notices.on('notice', listener) && (() => notices.off('notice', listener)),
-    withDrain: (ms: number | undefined, change: () => unknown) =>
-      log.lines.push(`drain ${ms}`) && change(),
     ...script.supervisor,
   }
   const workers = Object.assign(new EventEmitter(), {
     supervisor,
     status: () => [1, 2].map((number) => ({ number, pid: number, state: 'ready' })),
-    restart: () => script.restart?.((notice) => notices.emit('notice', notice)),
-    scale: (count: number) => log.lines.push(`scale ${count}`),
+    reload: ({ drainMs, readyMs, force }: ChangeOptions) => {
+      log.lines.push(`reload ${drainMs} ${readyMs} ${force}`)
+      script.restart?.((notice) => notices.emit('notice', notice), launch)
+    },
+    scale: (count: number, options: object) =>
+      log.lines.push(`scale ${count} ${JSON.stringify(options)}`),
   })
+  const launch = (): void => void workers.emit('worker', { number: 1, pid: 3, state: 'starting' })
   const service = {
     workers,
     name,
@@ -90,7 +91,6 @@ function primary(t: ExecutionContext, dir: string, name: string, script: Script 
     dir: () => dir,
     startEnded: Promise.resolve(),
     readyMs: 7,
-    warnings: () => ['a warning'],
   }
   const served = serveControl(service as never, log, stop.signal)
   t.teardown(() => {
@@ -125,9 +125,8 @@ onUnix(
     }
     let rows: object[] = [HEALTHY, sick, unknown]
     primary(t, dir, 'app', {
-      supervisor: { health: () => rows, overlapWarning: () => 'memory is short' },
+      supervisor: { health: () => rows },
     })
-    const note = 'note: at a reload of app, memory is short'
     t.deepEqual(await printed((output) => listWorkers({ dir, timeout }, output)), [
       `NAME  WORKER  PID  STATE  UPTIME  RESTARTS  MEMORY  GROWTH  LOOP DELAY  RELEASE
 app        1   10  ready  2m             0  32M     +1M     2s          /r
@@ -137,13 +136,11 @@ app        2  -    ready  -              3  -       -       -           -
 worker 2 of app is sick: it hangs
 worker 2 of app was last restarted 2m ago, after SIGKILL
 `,
-      note,
       '1',
     ])
     rows = [HEALTHY]
     t.deepEqual(await printed((output) => listWorkers({ dir, timeout }, output), true), [
       JSON.stringify({ name: 'app', ...HEALTHY }),
-      note,
       '0',
     ])
   },
@@ -173,15 +170,18 @@ onUnix('`reload` and `scale` reach the named program, and repeat what was cut of
   const otherLog = primary(t, dir, 'other')
   await printed((output) => listWorkers({ dir, timeout, name: 'other' }, output))
   const flags = { dir, timeout, name: 'aPP' }
-  t.deepEqual(await printed((output) => reload({ ...flags, 'drain-timeout': '0' }, output), true), [
-    `note: deploying ${dir}`,
-    'note: a warning',
-    'note: a job was cut off',
-    'note: slow',
-    JSON.stringify({ workers: 2, program: dir, cutOff: ['a job was cut off'] }),
-    '0',
-  ])
-  t.deepEqual(await printed((output) => scale(flags, ['3'], output), true), [
+  const times = { 'drain-timeout': '0', 'ready-timeout': '2s' }
+  t.deepEqual(
+    await printed((output) => reload({ ...flags, ...times, force: true }, output), true),
+    [
+      `note: deploying ${dir}`,
+      'note: a job was cut off',
+      'note: slow',
+      JSON.stringify({ workers: 2, program: dir, cutOff: ['a job was cut off'] }),
+      '0',
+    ],
+  )
+  t.deepEqual(await printed((output) => scale({ ...flags, ...times }, ['3'], output), true), [
     'note: scaling to 3',
     JSON.stringify({ workers: 3, program: dir }),
     '0',
@@ -193,10 +193,9 @@ onUnix('`reload` and `scale` reach the named program, and repeat what was cut of
     [log, otherLog],
     [
       [
-        'drain 0',
+        'reload 0 2000 true',
         `note: deployed ${dir} to 2 workers`,
-        'drain undefined',
-        'scale 3',
+        'scale 3 {"drainTimeout":0,"readyTimeout":2000}',
         'note: scaled to 3 workers',
       ],
       [],
@@ -209,25 +208,25 @@ onUnix(
   async (t) => {
     const advice =
       'note: the reload has stopped, and the log of vivarium start has the new process’s output. Repair or roll back the files and reload again, because a worker that crashes is restarted from them'
-    for (const [code, notes] of [
-      ['WORKER_FAILED', [advice]],
-      ['TIMEOUT', []],
-    ] as const) {
+    const code = 'WORKER_FAILED'
+    for (const notes of [['note: worker 1: process 3 is starting', advice], []]) {
       const dir = temporaryDirectory(t)
       const log = primary(t, dir, 'app', {
-        restart: () => {
+        restart: (_, launch) => {
+          if (notes.length > 0) launch()
           throw Object.assign(new Error('why'), { code })
         },
       })
-      t.deepEqual((await printed((output) => reload({ dir, timeout }, output))).slice(2), [
+      t.deepEqual((await printed((output) => reload({ dir, timeout }, output))).slice(1), [
         ...notes,
         `1 ${code}: why`,
       ])
       t.is(log.at(-1), 'note: the reload has failed: why')
     }
-    for (const [isClosing, cause] of [
-      [true, ': see the log of vivarium start'],
-      [false, ' within 7 ms, and is left as it is. It waits for a, b'],
+    for (const [isClosing, flags, cause] of [
+      [true, {}, ': see the log of vivarium start'],
+      [false, {}, ' within 7 ms, and is left as it is. It waits for a, b'],
+      [false, { 'ready-timeout': '9ms' }, ' within 9 ms, and is left as it is. It waits for a, b'],
     ] as const) {
       const dir = temporaryDirectory(t)
       primary(t, dir, 'app', {
@@ -237,7 +236,7 @@ onUnix(
           awaited: (ms: number) => (ms === 0 ? ['a', 'b'] : []),
         },
       })
-      t.deepEqual(await printed((output) => reload({ dir, timeout }, output)), [
+      t.deepEqual(await printed((output) => reload({ dir, timeout, ...flags }, output)), [
         'note: waits for app to start',
         `1 FAILED: app has not started${cause}`,
       ])
@@ -249,30 +248,6 @@ onUnix(
       ])
   },
 )
-
-onUnix('`start` warns if its data is in a release that it reaches through a link', async (t) => {
-  const root = temporaryDirectory(t)
-  const [release, link] = [join(root, 'release'), join(root, 'current')]
-  const data = join(release, 'data')
-  mkdirSync(data, { recursive: true })
-  symlinkSync(release, link)
-  writeFileSync(join(release, 'app.cjs'), READY)
-  for (const [cwd, dir, isWarned] of [
-    [link, data, true],
-    [link, root, false],
-    [release, data, false],
-  ] as const) {
-    const args = ['start', 'app.cjs', '--dir', dir, '--workers', '1', '--min-uptime', '0']
-    const child = Child.start(t, COMMAND, args, { cwd, env: { PWD: cwd } })
-    await eventually('the start', () => child.isEnded || child.stderr.includes('vivarium: started'))
-    await child.kill('SIGTERM')
-    const warning = `the data directory ${dir} is behind a symbolic link in ${link}. If deployments switch that link, a command in a later release will not find it: stop the service, move the directory out of the release, and pass it as --dir`
-    t.deepEqual(child.stderr.match(/(?<=^vivarium: )(started|the data).*/gm), [
-      `started ${join(release, 'app.cjs')} in 1 worker, with the directory ${dir}`,
-      ...(isWarned ? [warning] : []),
-    ])
-  }
-})
 
 onUnix('`lock` refuses wrong flags before it looks for a replica', async (t) => {
   const dir = temporaryDirectory(t)
