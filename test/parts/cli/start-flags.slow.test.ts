@@ -1,15 +1,14 @@
 // What `vivarium start` makes of its flags, and what it reports, with scripted workers.
 import type { EventEmitter } from 'node:events'
-import { mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import os from 'node:os'
 import { join } from 'node:path'
 import type { ExecutionContext } from 'ava'
 import { Stage, replaceBuiltIn } from './stage.js'
 import { NEVER, emitterAs, replace } from '../../fake-process.js'
 import type { Flags } from '../../../lib/cli/command.js'
-import { reload } from '../../../lib/cli/workers/control-client.js'
-import { EnvFile } from '../../../lib/cli/workers/env-file.js'
 import { start } from '../../../lib/cli/workers/start.js'
+import { checkWorkersOptions } from '../../../lib/cluster/options.js'
 import type { CheckedWorkers } from '../../../lib/cluster/options.js'
 import { Workers } from '../../../lib/cluster/workers.js'
 import { temporaryDirectory } from '../../support.js'
@@ -17,7 +16,7 @@ import { onUnix } from '../../systems.js'
 
 const test = onUnix.serial
 
-type ScriptedWorkers = EventEmitter & { pinned?: object; supervisor: Record<string, unknown> }
+type ScriptedWorkers = EventEmitter & { supervisor: Record<string, unknown> }
 
 /** The working directory is a new one, with the program app.js. */
 function site(t: ExecutionContext) {
@@ -30,17 +29,16 @@ function site(t: ExecutionContext) {
     stage.emit('SIGTERM')
     return stage.advance()
   })
+  let closed: Promise<unknown> | undefined
   const workers: ScriptedWorkers = emitterAs({
     supervisor: {
       isStarting: true,
-      reports: [],
+      data: [],
       onNotice: (listener: () => void) => workers.on('notice', listener) && (() => undefined),
-      withDrain: () => undefined,
       health: () => [],
-      overlapWarning: () => undefined,
     },
     status: () => [{ number: 1, pid: 10, state: 'ready' }],
-    closeAtOnce: () => process.stderr.write('closed'),
+    close: () => (closed ??= Promise.resolve(process.stderr.write('closed'))),
   })
   const begin = (started: Promise<unknown>, flags: Flags, isJson = false): void => {
     replace(t, Workers, 'begin', () => ({ workers, started }))
@@ -60,25 +58,17 @@ function site(t: ExecutionContext) {
   return { root, stage, workers, begin, settingsOf }
 }
 
-test('each flag of `start` reaches the workers, and has the default of the help', async (t) => {
+test('each flag of `start` reaches the workers, and has the default of startWorkers', async (t) => {
   const { root, settingsOf } = site(t)
   const plain = await settingsOf({}, 'app', '-x')
-  t.like(plain, { overlaps: true, waitsForReady: false, drainMs: 0, hangMs: Infinity })
-  t.false(plain.hasStrictPorts)
-  for (const flag of ['strict-ports', 'same-ports']) {
-    const expected = { hasStrictPorts: true, needsSamePorts: flag === 'same-ports' }
-    t.like(await settingsOf({ [flag]: true }, 'app'), expected, flag)
-  }
+  const ofFunction = checkWorkersOptions({ exec: 'app' })
+  t.deepEqual({ ...plain, program: ofFunction.program }, ofFunction)
   t.like(plain.program, { exec: `${root}/app`, isRelative: true, cwd: root, args: ['-x'] })
-  t.like(plain.program, { uptimeMsMin: 3000, restartDelayMsMax: 50, memoryBytesMax: undefined })
-  t.deepEqual(
-    [plain.program.env, plain.program.readEnvFile?.()],
-    [{ VIVARIUM_SIGHUP: 'ignore' }, {}],
-  )
+  t.deepEqual([plain.program.env, plain.program.readEnvFile()], [{}, {}])
   const flags = {
     workers: '7',
     dir: 'd',
-    'wait-ready': true,
+    'stall-timeout': 'Never',
     'drain-timeout': '2ms',
     'hang-timeout': '1s',
     'max-memory': '1G',
@@ -88,11 +78,13 @@ test('each flag of `start` reaches the workers, and has the default of the help'
     'stop-timeout': '0',
   }
   const { program, ...given } = await settingsOf(flags, `${root}/app.js`)
-  t.like(given, { workers: 7, waitsForReady: true, drainMs: 2, hangMs: 1000, readyMs: 1 })
-  t.like(program, { uptimeMsMin: 0, restartDelayMsMax: 0, memoryBytesMax: 2 ** 30, stopMs: 0 })
-  t.deepEqual([program.isRelative, program.readEnvFile?.()], [false, { VIVARIUM_DIR: `${root}/d` }])
+  t.like(given, { workers: 7, stallMs: Infinity, drainMs: 2, hangMs: 1000, readyMs: 1 })
+  t.like(given, { uptimeMsMin: 0, restartDelayMsMax: 0, memoryBytesMax: 2 ** 30, stopMs: 0 })
+  t.deepEqual([program.isRelative, program.readEnvFile()], [false, { VIVARIUM_DIR: `${root}/d` }])
   t.regex(JSON.stringify(await settingsOf({ 'hang-timeout': '999ms' }, 'app')), /at least 1000ms/)
   t.regex(JSON.stringify(await settingsOf({ workers: '0' }, 'app')), /2 USAGE: --workers 0: /)
+  t.regex(JSON.stringify(await settingsOf({ dotenv: '' }, 'app')), /2 USAGE: --dotenv is empty/)
+  t.regex(JSON.stringify(await settingsOf({ dotenv: 'none' }, 'app')), /"2 .*none cannot be read/)
 })
 
 test('there is a worker for each core, at most 250, and at least one for each voter', async (t) => {
@@ -121,14 +113,6 @@ test('the program may be a folder or lack its extension, but is no package manag
   }
 })
 
-test('an env file says why it cannot be used', (t) => {
-  const { root } = site(t)
-  const file = new EnvFile(root, '.env')
-  t.regex(file.warnings().join(), /^\S+\.env cannot be read: ENOENT/)
-  t.throws(() => file.readForProcess(), { message: `an unusable env file (${file.warnings()[0]})` })
-  t.throws(() => new EnvFile(root, ''), { message: '--dotenv is empty: expected a file' })
-})
-
 test('the control socket follows the directory that the workers open', async (t) => {
   const { root, stage, workers, begin } = site(t)
   writeFileSync('.env', 'VIVARIUM_DIR=expected')
@@ -139,17 +123,15 @@ test('the control socket follows the directory that the workers open', async (t)
     const files = readdirSync(root, { recursive: true, encoding: 'utf8' })
     return files.filter((name) => name.endsWith('.ctl')).map((name) => name.split('/')[0]!)
   }
-  const report = (...reports: object[]) =>
-    socketsAfter(() => (workers.supervisor['reports'] = reports))
+  const opened = (place?: string, isDirectory = true) =>
+    socketsAfter(() => (workers.supervisor['data'] = place ? [{ place, isDirectory }] : []))
   t.deepEqual(await socketsAfter(() => begin(NEVER, { dotenv: '.env' })), [])
   t.deepEqual(await socketsAfter(() => mkdirSync('expected')), [])
   t.deepEqual(await socketsAfter(() => writeFileSync('expected/1.db', '')), ['expected'])
-  t.deepEqual(await report({ inSync: false }), ['expected'])
-  t.deepEqual(await report({}, { inSync: true }), ['data'])
-  t.deepEqual(await report({}, { directories: [`${root}/opened`] }), ['opened'])
-  t.deepEqual(await report(), ['opened'])
-  t.deepEqual(await socketsAfter(() => (workers.pinned = {})), ['data'])
-  t.deepEqual(await socketsAfter(() => (workers.pinned = { shared: `${root}/app.js/x` })), [])
+  t.deepEqual(await opened('a:2181', false), ['data'])
+  t.deepEqual(await opened(`${root}/opened`), ['opened'])
+  t.deepEqual(await opened(), ['opened'])
+  t.deepEqual(await opened(`${root}/app.js/x`), [])
   t.deepEqual(stage.take(), [], 'the workers may still choose another directory')
   await socketsAfter(() => (workers.supervisor['isStarting'] = false))
   await stage.advance(5000)
@@ -158,21 +140,18 @@ test('the control socket follows the directory that the workers open', async (t)
 
 test('`start` logs steps and notices, and a signal makes even a failed start a success', async (t) => {
   const { root, stage, workers, begin } = site(t)
-  replace(t, process, 'env', { ...process.env, A: 'b' })
-  writeFileSync('.env', 'A=c')
   writeFileSync('1.db', '')
   process.on('warning', () => t.fail('the listener of Node prints plain text'))
-  begin(Promise.resolve(), { json: true, dir: '.', dotenv: '.env' }, true)
+  begin(Promise.resolve(), { json: true, dir: '.', workers: '1' }, true)
   await stage.until(() => stage.isSleeping)
-  for (const kind of ['warning', 'cutOff']) workers.emit('notice', { kind, text: kind })
+  for (const kind of ['warning', 'cutOff', 'note']) workers.emit('notice', { kind, text: kind })
   workers.emit('worker', { number: 1, pid: 10, state: 'stopping' })
   stage.emit('warning', new Error('of Node'))
   process.stderr.emit('error', new Error('EPIPE'))
   stage.emit('SIGTERM')
   const notes = [
-    `the environment of vivarium start overrides A of ${root}/.env`,
     `started ${root}/app.js in 1 worker, with the directory ${root}`,
-    'cutOff',
+    'note',
     'worker 1: process 10 is stopping',
     'of Node',
   ]
@@ -181,60 +160,4 @@ test('`start` logs steps and notices, and a signal makes even a failed start a s
   begin(Promise.reject(new Error('aborted')), { json: true })
   stage.emit('SIGTERM')
   t.deepEqual(await stage.end(), [0, '0'])
-})
-
-for (const [flags, source] of [
-  [{ dir: 'data', workers: '1' }, '--dir'],
-  [{}, 'VIVARIUM_DIR or its default'],
-] as const) {
-  test(`a reload names what the next start would change, by ${source}`, async (t) => {
-    const { stage, workers, begin } = site(t)
-    replaceBuiltIn(t, os, { availableParallelism: () => 1 })
-    writeFileSync('.env', '')
-    workers.supervisor['isStarting'] = false
-    const overrideFor = ({ VIVARIUM_DIR: ignored }: Flags) => ignored && { pinned: 'old', ignored }
-    workers.pinned = { overrideFor }
-    begin(Promise.resolve(), { ...flags, dotenv: '.env' })
-    await stage.until(() => stage.isSleeping)
-    const warnings = async (): Promise<string[]> => {
-      const printed = await stage.run((output) => reload({ name: 'app' }, output))
-      return printed.filter((line) => !/started|deploy|^0$/.test(line))
-    }
-    writeFileSync('.env', 'VIVARIUM_DIR=new\nVIVARIUM_SIZE=3')
-    const moved = `vivarium: the workers keep the directory old, but at the next start of the service, ${source} leads to ${'dir' in flags ? 'data' : 'new'}, and not to their data. Correct that, or stop the service and move the directory\n`
-    const count =
-      'vivarium: a reload keeps the number of workers, but with the present VIVARIUM_SIZE, the next start of the service has 3\n'
-    t.deepEqual(await warnings(), 'workers' in flags ? [moved] : [moved, count])
-    rmSync('.env')
-    t.regex((await warnings()).join(), /^vivarium: \S+\.env cannot be read: .*\n$/)
-  })
-}
-
-test('`reload` warns if it runs in another release than the one that was deployed', async (t) => {
-  const { root, stage, workers, begin } = site(t)
-  for (const name of ['releases/a', 'releases/b/sub', 'elsewhere/c'])
-    mkdirSync(name, { recursive: true })
-  for (const name of ['releases/a/app.js', '1.db']) writeFileSync(name, '')
-  process.chdir('releases/a')
-  workers.supervisor['isStarting'] = false
-  begin(Promise.resolve(), { dir: root })
-  await stage.until(() => stage.isSleeping)
-  const link = `${root}/current`
-  const warning = `vivarium: ${link} leads to ${root}/releases/b, but the service does not follow that link. To deploy that release, restart the service with a path to the program that leads through the link\n`
-  for (const [target, cwd, ...warnings] of [
-    ['releases/b', link, warning],
-    ['releases/b', `${link}/sub`, warning],
-    ['releases/b', `${root}/releases/b`],
-    ['releases/a', link],
-    ['elsewhere/c', link],
-  ] as const) {
-    rmSync(link, { force: true })
-    symlinkSync(target, link)
-    process.chdir((process.env['PWD'] = cwd))
-    const printed = await stage.run((output) => reload({ dir: root }, output))
-    t.deepEqual(
-      printed.filter((line) => !/started|deploy(ed|ing)|^0$/.test(line)),
-      warnings,
-    )
-  }
 })

@@ -7,7 +7,7 @@ import test from 'ava'
 import { Child, eventually, freePorts, pause } from '../../support.js'
 import { COMMAND } from '../cli/support.js'
 import { HANG_MS, service, site } from './site.js'
-import { request } from './support.js'
+import { isRunning, request } from './support.js'
 
 const OWN_DRAIN = `process.on('SIGTERM', async () => {
     server.close()
@@ -59,12 +59,13 @@ test.serial(
   })`
     release('a', withShutdown(late))
     const primary = await start('--dir', data, '--stop-timeout', '8s', '--drain-timeout', '30m')
+    const { pid } = JSON.parse((await run('workers', '--json')).stdout)
     const answer = request(port, '/late')
     await primary.said('asked')
     const reloaded = run('reload')
     t.is(await answer, 'done')
     primary.process.kill('SIGKILL')
-    await eventually('the end', () => primary.stderr.includes('unfinished jobs'), HANG_MS)
+    await eventually('the end', () => !isRunning(pid), HANG_MS)
     t.is((await reloaded).code, 3)
   },
 )
@@ -87,7 +88,7 @@ test.serial('a job that the default shutdown cuts off has not crashed', async (t
   const program = withShutdown('')
   // With a concurrency above 1, the lock has a will. One crash would make the job run alone.
   release('a', program.replace("is done')\n  })", "is done')\n  }, { concurrency: 2, deaths: 2 })"))
-  const primary = await start('--dir', data, '--stop-timeout', '5s')
+  const primary = await start('--dir', data, '--stop-timeout', '5s', '--drain-timeout', '0')
   const begun = (count: number) =>
     eventually('the jobs', () => primary.lines.length === count, HANG_MS)
   await Promise.all([request(port, '/job'), request(port, '/job')])
@@ -96,20 +97,6 @@ test.serial('a job that the default shutdown cuts off has not crashed', async (t
   await begun(4)
   t.false(primary.lines.includes('the job is done'))
 })
-
-test.serial(
-  '--wait-ready accepts both announcements, and keeps the old process without one',
-  async (t) => {
-    const { data, port, release, start, run } = await site(t)
-    release('a', service('a', "process.send('ready')"))
-    await start('--dir', data, '--wait-ready')
-    release('b', service('b', "import('vivarium/cluster').then(({ ready }) => ready())"))
-    t.is((await run('reload')).code, 0)
-    release('c', service('c', 'setTimeout(() => process.exit(3), 2000)'))
-    t.is((await run('reload')).code, 1)
-    t.is(await request(port), 'b b')
-  },
-)
 
 test.serial(
   'behind a link, each process is the main module and has its release’s env file',
@@ -141,7 +128,7 @@ test.serial('`workers` shows a hung worker, and --name chooses among programs', 
       `${hangs}; server.listen(process.argv[2] ?? process.env.PORT`,
     ),
   )
-  const web = await start('--dir', data)
+  const web = await start('--dir', data, '--hang-timeout', 'never')
   await start('--dir', data, '--name', 'mail', '--hang-timeout', '8s', '--', '0')
   const list = async (...flags: string[]) => {
     const { stdout } = await run('workers', '--json', ...flags)

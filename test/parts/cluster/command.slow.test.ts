@@ -67,6 +67,7 @@ test.serial(
       stderr,
       /WORKER_FAILED: worker 1 has died with exit code 1.*\nError: no \\u001b\[2Jdatabase\n +at .*b\/service/,
     )
+    t.regex(stderr, /Repair or roll back the files and reload again/)
     t.is(await request(port, '/pid'), pid)
     t.false(fs.existsSync(join(data, '2.db')), 'the failed process has left its database')
     release('c')
@@ -80,20 +81,19 @@ test.serial(
   async (t) => {
     const { root, data, port, release, start } = await site(t)
     release('a')
-    const primary = await start()
+    const first = await start('--dir', data)
     t.is(await request(port, '/count'), '1')
-    const reload = () => vivarium(['reload', '--dir', join(root, 'a/data')])
+    await first.kill('SIGTERM')
+    const inside = join(root, 'a/data')
+    fs.renameSync(data, inside)
+    const primary = await start()
+    t.regex(primary.stderr, /is inside the release folder .* move it to a new path outside/)
+    t.is(await request(port, '/count'), '2')
     release('b')
-    t.regex((await reload()).stderr, /move the directory out of the release/)
-    t.deepEqual([await request(port), await request(port, '/count')], ['b b', '2'])
-    release('c', service('c', '', "'./data'"))
-    t.regex(
-      (await reload()).stderr,
-      /would start with empty data in \S+c\/data, whereas the former process had \S+a\/data/,
-    )
+    t.regex((await vivarium(['reload', '--dir', inside])).stderr, /FAILED: [^]*\S+b\/data/)
+    t.is(await request(port), 'a a')
     await primary.kill('SIGTERM')
-    fs.renameSync(join(root, 'a/data'), data)
-    release('d')
+    fs.renameSync(inside, data)
     await start('--dir', data)
     t.is(await request(port, '/count'), '3')
   },

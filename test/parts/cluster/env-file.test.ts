@@ -1,8 +1,8 @@
-/** The file of `vivarium start --dotenv`. */
-import { writeFileSync } from 'node:fs'
+/** The env files of the workers. */
+import { rmSync, writeFileSync } from 'node:fs'
 import test from 'ava'
 import { replace } from '../../fake-process.js'
-import { EnvFile } from '../../../lib/cli/workers/env-file.js'
+import { EnvFile } from '../../../lib/cluster/env-file.js'
 import { temporaryDirectory } from '../../support.js'
 
 const TEXT = 'A_1=ä\n \t\n  # OFF=1\nEMPTY= \nexport B_1 = "x y" # why\n  # a note\nC_1="1\n2"'
@@ -65,30 +65,58 @@ test('a line that would be skipped or misread is refused by its number, and is n
     'A_1=#secret',
     'A_1="{"secret":"#fff"}"',
   ])
-    t.throws(() => read(line), { code: 'USAGE', message: /^line 4 of \S+ is (?!.*secret)/ }, line)
+    t.throws(
+      () => read(line),
+      { code: 'BAD_ARGUMENTS', message: /^line 4 of \S+ is (?!.*secret)/ },
+      line,
+    )
   t.throws(() => read('A_1="C:\\repo\\secret"'), {
-    code: 'USAGE',
+    code: 'BAD_ARGUMENTS',
     message: /^A_1 in (?!.*secret).*carriage return/,
   })
   for (const next of ['D_1="#fff"', '\n export D_1 = "#fff"', '# as in "#fff"'])
     t.throws(() => read(`A_1="C:\\secret\\"\n${next}`), {
-      code: 'USAGE',
+      code: 'BAD_ARGUMENTS',
       message: /^A_1 in (?!.*secret).*includes the next line/,
     })
 })
 
-test.serial('the environment overrides the file, with a warning that shows no value', (t) => {
-  const dir = temporaryDirectory(t)
-  replace(t, process, 'env', { ...process.env, SAME: '1', OTHER: '1' })
-  writeFileSync(`${dir}/.env`, 'SAME=1\nOTHER=secret\nNEW_1=2')
-  const file = new EnvFile(dir, '.env')
-  t.deepEqual(file.read(), { NEW_1: '2' })
-  t.regex(file.warnings().join(), /^the environment of vivarium start overrides OTHER of .*\.env$/)
-})
+test.serial(
+  'the environment overrides the file, and only a change of such a value is stale',
+  (t) => {
+    const dir = temporaryDirectory(t)
+    replace(t, process, 'env', { ...process.env, SAME: '1', OTHER: '1' })
+    writeFileSync(`${dir}/.env`, 'SAME=0\nOTHER=2\nNEW_1=2')
+    const file = new EnvFile(dir, '.env')
+    t.deepEqual([file.read(), file.staleNames()], [{ NEW_1: '2' }, []])
+    writeFileSync(`${dir}/.env`, 'SAME=1\nOTHER=3\nNEW_1=3')
+    t.deepEqual(file.staleNames(), ['OTHER'])
+    file.accept()
+    t.deepEqual(file.staleNames(), [])
+  },
+)
 
-test('Node’s own flag causes a warning that names ours', (t) => {
-  t.deepEqual(new EnvFile('/', undefined).warnings(), [])
-  process.execArgv.push('--env-file=.env')
-  t.regex(new EnvFile('/', undefined).warnings().join(), /--dotenv/)
-  process.execArgv.pop()
+for (const flags of ['--env-file=.env', '--env-file-if-exists .env', '-r dotenv/config'])
+  test.serial(`with Node’s ${flags}, a changed or removed variable is stale`, (t) => {
+    const dir = temporaryDirectory(t)
+    replace(t, process, 'env', { ...process.env, A_1: '1', B_1: '1', C_1: '1' })
+    replace(t, process, 'execArgv', flags.split(' '))
+    writeFileSync(`${dir}/.env`, 'A_1=1\nB_1=1\nC_1=1')
+    const file = new EnvFile(dir, undefined)
+    writeFileSync(`${dir}/.env`, 'A_1=1\nB_1=2\nNEW_1=1')
+    t.deepEqual(file.staleNames(), ['B_1', 'C_1'])
+  })
+
+test('an env file that is missing is named, at the start and for a later process', (t) => {
+  const dir = temporaryDirectory(t)
+  writeFileSync(`${dir}/.env`, '')
+  const file = new EnvFile(dir, '.env')
+  rmSync(`${dir}/.env`)
+  t.throws(() => file.readForProcess(), {
+    message: /^an unusable env file \(.*\.env cannot be read/,
+  })
+  t.throws(() => new EnvFile(dir, '.env'), {
+    code: 'BAD_ARGUMENTS',
+    message: /\.env cannot be read/,
+  })
 })

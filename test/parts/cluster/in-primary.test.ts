@@ -4,7 +4,9 @@ import type { ChildProcess } from 'node:child_process'
 import cluster from 'node:cluster'
 import type { ClusterSettings, Worker } from 'node:cluster'
 import { mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import os from 'node:os'
 import { dirname, join, resolve } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
@@ -12,44 +14,55 @@ import { ClusterProcess } from '../../../lib/cluster/cluster-process.js'
 import { connectToPrimaries, listenForControl } from '../../../lib/cluster/control-socket.js'
 import { trackHandoffs } from '../../../lib/cluster/handoffs.js'
 import { startWorkers } from '../../../lib/cluster/index.js'
+import { COMMAND } from '../../../lib/cluster/messages.js'
+import type { Order, WorkerMessage } from '../../../lib/cluster/messages.js'
+import { NO_OFFERS } from '../../../lib/cluster/offers.js'
 import { checkWorkersOptions } from '../../../lib/cluster/options.js'
-import { overlapWarning } from '../../../lib/cluster/overlap-memory.js'
-import { PinnedDirectories } from '../../../lib/cluster/pinned-directories.js'
-import { namedWorkingDirectory, watchReleaseLink } from '../../../lib/cluster/release-links.js'
+import { namedWorkingDirectory } from '../../../lib/cluster/release-links.js'
 import { canSpare, NO_REPLICA } from '../../../lib/cluster/report.js'
-import { portsOf } from '../../../lib/cluster/shared-ports.js'
+import { portOf } from '../../../lib/cluster/shared-ports.js'
+import type { ProcessEvents } from '../../../lib/cluster/supervisor/machine.js'
 import { PROTOCOL_RANGE } from '../../../lib/core/protocol/upgrade.js'
 import { temporaryDirectory } from '../../support.js'
 import { onUnix } from '../../systems.js'
+import { replaceBuiltIn } from '../cli/stage.js'
 
 const code = 'BAD_ARGUMENTS'
 const cmd = 'NODE_CLUSTER'
-const portCountOf = (child: ChildProcess) => portsOf(child).length
+const portCountOf = (child: ChildProcess) =>
+  ['a', 'b', 'c', 'd'].filter((key) => portOf(key)?.workers.has(child)).length
 const check = (options: object) => checkWorkersOptions({ exec: 'a.js', ...options })
 
-function fakeWorker(members: object = {}): Worker {
-  const kill = (signal: string) => queueMicrotask(() => worker.emit('exit', null, signal))
-  const worker: Worker = emitterAs({
-    process: emitterAs({ pid: 7, kill }),
-    isConnected: () => false,
-    ...members,
-  })
-  return worker
+function fakeWorker(onOrder: (order: Order) => void): Worker {
+  return emitterAs({ process: emitterAs({ pid: 7 }), isConnected: () => true, send: onOrder })
 }
 
-/** Each forked worker reports that it has opened `directories`. */
-function fakeForks(t: ExecutionContext, directories: string[] = []) {
+function say(worker: Worker, message: WorkerMessage): void {
+  worker.process.emit('internalMessage', { cmd: COMMAND, ...message })
+}
+
+/** Each forked worker calls `ready`, answers pings, and exits when it is told to. */
+function fakeForks(t: ExecutionContext) {
   const forks: (ClusterSettings & { env: Record<string, string> })[] = []
   replace(t, cluster, 'fork', (env: Record<string, string>) => {
-    const worker = fakeWorker({ isConnected: () => true, send: () => true })
-    forks.push({ ...cluster.settings, env })
-    queueMicrotask(() =>
-      worker.emit('message', { vivarium: { ...NO_REPLICA, inSync: true, directories } }),
+    const worker = fakeWorker((order) =>
+      queueMicrotask(() => {
+        if (order.act === 'stop') worker.process.emit('exit', 0, null)
+        if (order.act === 'ping')
+          say(worker, { act: 'report', report: { ...NO_REPLICA, ping: order.ping } })
+      }),
     )
+    forks.push({ ...cluster.settings, env })
+    queueMicrotask(() => {
+      say(worker, { act: 'report', report: NO_REPLICA })
+      say(worker, { act: 'ready', offers: NO_OFFERS })
+    })
     return worker
   })
   return { fake: new FakeProcess(t), forks }
 }
+
+const QUICK = { workers: 1, minUptime: 0 }
 
 test.serial(
   'each option of startWorkers is accepted up to its limits, and refused by name',
@@ -61,6 +74,8 @@ test.serial(
       stopTimeout: [0, max],
       readyTimeout: [1, max],
       stallTimeout: [0, max],
+      drainTimeout: [0, max],
+      hangTimeout: [1000, max],
       minUptime: [0, max],
       maxRestartDelay: [0, max],
     } as const
@@ -92,23 +107,27 @@ test.serial(
 )
 
 test.serial('the defaults of startWorkers follow the size and the flags of the primary', (t) => {
+  replaceBuiltIn(t, os, { availableParallelism: () => 2 })
   const execArgv = ['script', '--print-bytecode', '--x-p', '-r', 'e']
   new FakeProcess(t, { execArgv: [...execArgv, '--print=a\nb', '-pe', 'c'] })
   t.like(check({ size: 3 }), {
     workers: 3,
     readyMs: 60_000,
-    overlaps: false,
-    keepsPorts: false,
-    waitsForReady: false,
-    program: { stopMs: 10_000, restartDelayMsMax: 30_000 },
+    stopMs: 10_000,
+    drainMs: undefined,
+    hangMs: 30_000,
+    stallMs: 5000,
+    uptimeMsMin: 3000,
+    restartDelayMsMax: 50,
+    memoryBytesMax: undefined,
   })
   t.deepEqual([check({}).program.execArgv, check({}).program.args], [execArgv, []])
   const sizes = ['3', ' "12" ', '123', '03', 'x3', '3x', undefined]
   t.deepEqual(
     sizes.map((VIVARIUM_SIZE) => check({ env: { VIVARIUM_SIZE } }).workers),
-    [3, 12, 1, 1, 1, 1, 1],
+    [3, 12, 2, 2, 2, 2, 2],
   )
-  t.is(check({ dir: 'a', env: { VIVARIUM_SIZE: '3' } }).workers, 1)
+  t.is(check({ dir: 'a', env: { VIVARIUM_SIZE: '3' } }).workers, 2)
   const execs = ['a/file://b', resolve('a'), pathToFileURL('a'), pathToFileURL('a').href]
   t.deepEqual(
     execs.map((exec) => check({ exec }).program.isRelative),
@@ -122,25 +141,23 @@ onUnix.serial('processes get the options, and the calls of Workers take effect',
     exec: '/a.js',
     dir: '/data',
     size: 2,
+    workers: 2,
     args: ['x'],
     execArgv: ['-y'],
     env: { A: 'b' },
     stopTimeout: 1001,
-    maxMemory: 2 ** 24,
   }
   const signal = AbortSignal.abort(new Error('enough'))
   await t.throwsAsync(startWorkers({ ...options, signal }), { message: 'enough' })
   const workers = await startWorkers(options)
-  const { NODE_VIVARIUM_WORKER: id, ...env } = forks[1]!.env
+  const { NODE_VIVARIUM_WORKER: id, NODE_VIVARIUM_SERVICE: service, ...env } = forks[1]!.env
   t.regex(id!, /^\d+:.{36}:2$/)
+  t.like(JSON.parse(service!), { timeoutMs: 700 })
   t.deepEqual(env, {
     A: 'b',
     NODE_APP_INSTANCE: '1',
-    NODE_VIVARIUM_SERVICE: `{"protocol":[${PROTOCOL_RANGE.join()}],"sockets":[],"data":{"places":[],"unused":[]}}`,
     VIVARIUM_DIR: '/data',
     VIVARIUM_SIZE: '2',
-    VIVARIUM_RSS_BYTES_MAX: '16777216',
-    VIVARIUM_DRAIN_MS: '700',
   })
   t.regex(
     [forks[1]?.execArgv, forks[1]?.exec, forks[1]?.args].join(),
@@ -152,17 +169,22 @@ onUnix.serial('processes get the options, and the calls of Workers take effect',
       code,
       message: /^the number of workers .* 1 to 1024/,
     })
-  await t.throwsAsync(workers.restart({ signal: 1 as never }), { code })
+  for (const wrong of [{ signal: 1 }, { force: 1 }, { readyTimeout: 0 }, { drainTimeout: -1 }])
+    // @ts-expect-error -- the types of the options are wrong on purpose
+    await t.throwsAsync(workers.restart(wrong), {
+      code,
+      message: new RegExp(Object.keys(wrong).join()),
+    })
   await t.throwsAsync(workers.restart({ signal }), { message: 'enough' })
   const states: string[] = []
   const listener = ({ state }: { state: string }) => states.push(state)
   await workers.on('worker', listener).scale(1)
   await workers.off('worker', listener)[Symbol.asyncDispose]()
   t.deepEqual(
-    [states, workers.status()[0]?.state, workers.pinned?.shared, fake.warnings],
-    [['stopping', 'stopped'], 'stopped', undefined, []],
+    [states, workers.status()[0]?.state, fake.warnings],
+    [['stopping', 'stopped'], 'stopped', []],
   )
-  t.is(workers.close(), workers.closeAtOnce())
+  t.is(workers.close(), workers.close())
   await t.throwsAsync(workers.scale(1024), { code: 'WORKER_FAILED' })
   const cwd = join(temporaryDirectory(t), 'missing')
   await t.throwsAsync(fake.msOf(startWorkers({ ...options, cwd })), {
@@ -174,31 +196,27 @@ onUnix.serial('processes get the options, and the calls of Workers take effect',
 })
 
 onUnix.serial(
-  'with cwd, a process runs the linked release on the data of the first one',
+  'with cwd, a process runs the linked release with its own installation',
   async (t) => {
     const dir = temporaryDirectory(t)
-    const [cwd, data, preload] = [
+    const [cwd, preload] = [
       `${dir}/current`,
-      `${dir}/1/data`,
       `${dir}/2/node_modules/vivarium/dist/module/cluster/worker.bundle.cjs`,
     ]
-    mkdirSync(data, { recursive: true })
+    mkdirSync(`${dir}/1`)
     for (const path of [preload, preload.replace(`${dir}/2`, dir)]) {
       mkdirSync(dirname(path), { recursive: true })
       writeFileSync(path, `exports.protocol = [${PROTOCOL_RANGE.join()}]`)
     }
     symlinkSync('1', cwd)
-    const opened = [data]
-    const { fake, forks } = fakeForks(t, opened)
-    for (const exec of [`${cwd}/a.js`, '../a.js']) await (await startWorkers({ cwd, exec })).close()
-    const workers = await startWorkers({ cwd, exec: 'a.js', overlap: true })
+    const { fake, forks } = fakeForks(t)
+    for (const exec of [`${cwd}/a.js`, '../a.js'])
+      await (await startWorkers({ ...QUICK, cwd, exec })).close()
+    const workers = await startWorkers({ ...QUICK, cwd, exec: 'a.js' })
     rmSync(cwd)
     symlinkSync('2', cwd)
-    opened[0] = `${dir}/2/data`
-    await fake.advance(1)
-    await t.throwsAsync(fake.msOf(workers.restart()), {
-      message: /opened the directory .*2.data, but the data of the workers is in .*1.data/,
-    })
+    await fake.msOf(workers.restart())
+    await workers.close()
     t.deepEqual(
       forks.map(({ exec }) => dirname(exec!)),
       [cwd, dir, `${dir}/1`, `${dir}/2`],
@@ -206,12 +224,9 @@ onUnix.serial(
     t.like(forks[3], {
       cwd,
       execArgv: ['--require', preload],
-      env: { PWD: cwd, VIVARIUM_DIR: data, VIVARIUM_RSS_BYTES_MAX: undefined },
+      env: { PWD: cwd },
     })
-    t.deepEqual(
-      [workers.pinned?.shared, cluster.settings.cwd, fake.warnings],
-      [data, undefined, []],
-    )
+    t.deepEqual([cluster.settings.cwd, fake.warnings], [undefined, []])
   },
 )
 
@@ -222,7 +237,7 @@ test.serial('a restart stops no worker for an installation that it cannot use', 
   mkdirSync(dirname(preload), { recursive: true })
   writeFileSync(preload, `exports.protocol = [${oldest}, ${newest + 1}]`)
   const { fake, forks } = fakeForks(t)
-  const workers = await startWorkers({ exec: join(dir, 'a.js') })
+  const workers = await startWorkers({ ...QUICK, exec: join(dir, 'a.js') })
   const before = workers.status()
   for (const [text, message] of [
     ['exports.channels = {}', /a.js runs an older release/],
@@ -235,99 +250,60 @@ test.serial('a restart stops no worker for an installation that it cannot use', 
   await workers.close()
 })
 
-onUnix.serial(
-  'without cwd, a restart warns if the link has left the release of its program',
-  async (t) => {
-    const [dir, real, { fake }] = [temporaryDirectory(t), process.cwd(), fakeForks(t)]
-    const link = `${dir}/current`
-    symlinkSync(real, link)
-    process.env['PWD'] = '.'
-    t.deepEqual(
-      [namedWorkingDirectory(dir), namedWorkingDirectory(real, `${link}/a/b`)],
-      [real, link],
-    )
-    process.argv = ['node', `${link}/a.js`]
-    t.is(namedWorkingDirectory(), link)
-    process.argv = []
-    process.env['PWD'] = link
-    const [workers, outside] = [
-      await startWorkers({ exec: 'a.js' }),
-      watchReleaseLink(`${dir}/a.js`),
-    ]
-    await fake.msOf(workers.restart())
-    rmSync(link)
-    symlinkSync(dir, link)
-    await fake.msOf(workers.restart())
-    t.deepEqual([outside(), fake.warnings.length], [undefined, 1])
-    t.true(fake.warnings[0]?.startsWith(`the symbolic link ${link} now leads to ${dir}, but`))
-  },
-)
-
-onUnix.serial('a worker may open more or fewer directories than before, but not others', (t) => {
-  const fake = new FakeProcess(t)
-  const pin = (VIVARIUM_DIR: string, ...opened: (string[] | undefined)[]) =>
-    new PinnedDirectories(
-      check({ cwd: '/', env: { VIVARIUM_DIR } }).program,
-      opened.map((directories, replica) => ({ ...NO_REPLICA, replica, directories })),
-    )
-  const opened = [
-    ['/a', '/b', '/c'],
-    ['/b', '/c'],
-  ]
-  const pinned = pin('a', ...opened)
+onUnix.serial('the link to the working directory is found in PWD or in a path', (t) => {
+  const [dir, real] = [temporaryDirectory(t), process.cwd()]
+  const link = `${dir}/current`
+  symlinkSync(real, link)
+  new FakeProcess(t, { argv: [], env: { PWD: '.' } })
   t.deepEqual(
-    [pinned.ofVariable, pinned.shared, pin('c', ...opened).shared],
-    [undefined, '/b', '/c'],
+    [namedWorkingDirectory(dir), namedWorkingDirectory(real, `${link}/a/b`)],
+    [real, link],
   )
-  t.deepEqual(
-    [1, 2, 3].map((number) => !pinned.objectionTo(number, ['/b', '/c', '/d'])),
-    [false, true, true],
-  )
-  t.deepEqual(
-    [['/b'], ['/a']].map((each) => !pinned.objectionTo(3, each)),
-    [true, false],
-  )
-  t.deepEqual([pin('', undefined).shared, fake.warnings], [undefined, []])
+  process.argv = ['node', `${link}/a.js`]
+  t.is(namedWorkingDirectory(), link)
+  process.argv = []
+  process.env['PWD'] = link
+  t.is(namedWorkingDirectory(), link)
 })
 
 onUnix.serial(
-  'the events of a process arrive until its exit, with the last heartbeat of a stop',
+  'the last messages of a process arrive before its exit, and none after it',
   async (t) => {
-    for (const act of ['ping', 'drain', 'terminate'] as const) {
-      const [fake, seen] = [new FakeProcess(t, { env: {} }), [] as unknown[]]
-      const events = new Proxy({}, { get: (_, name) => () => seen.push(name) })
-      const worker = fakeWorker({
-        isConnected: () => true,
-        send: (message: unknown) => fake.sent.push(message),
-      })
-      const child = new ClusterProcess(worker, '', events as never)
-      const files = [{ 'watch:import': [] }, { 'watch:require': [] }]
-      worker.emit('message', files[0])
-      process.env['WATCH_REPORT_DEPENDENCIES'] = '1'
-      for (const message of [null, ...files]) worker.emit('message', message)
-      worker.emit('error', new Error('EPIPE'))
-      if (act === 'terminate') child.terminate()
-      else child.send({ act } as never)
-      worker.emit('exit')
-      for (const message of ['ready', { vivarium: {} }]) worker.emit('message', message)
-      worker.emit('listening')
-      for (const other of [{ cmd }, { act }, {}])
-        worker.process.emit('internalMessage', { cmd: 'NODE_VIVARIUM', act: 'heartbeat', ...other })
-      await fake.advance()
-      t.deepEqual(seen, [
-        ...(act === 'ping' ? [] : ['onReadyMessage', 'onReport', 'onListening', 'onHeartbeat']),
-        'onExit',
-      ])
-      t.deepEqual(fake.sent, [
-        ...files,
-        ...(act === 'terminate' ? [] : [{ cmd: 'NODE_VIVARIUM', act }]),
-      ])
-      t.deepEqual([child.pid, child.portCount], [7, 0])
+    const [fake, seen] = [new FakeProcess(t, { env: {} }), [] as string[]]
+    const events: ProcessEvents = {
+      onReport: () => void seen.push('report'),
+      onReady: () => void seen.push('ready'),
+      onWarning: () => void seen.push('warning'),
+      onExit: () => void seen.push('exit'),
     }
+    const worker = fakeWorker(() => undefined)
+    t.is(new ClusterProcess(worker, '', events).pid, 7)
+    worker.emit('error', new Error('EPIPE'))
+    worker.process.emit('internalMessage', { cmd, act: 'report' })
+    worker.process.emit('exit')
+    say(worker, { act: 'report', report: NO_REPLICA })
+    await fake.advance()
+    await fake.advance()
+    say(worker, { act: 'ready', offers: NO_OFFERS })
+    t.deepEqual(seen, ['report', 'exit'])
   },
 )
 
-test.serial('a connection in transit is closed unless another worker can answer it', (t) => {
+onUnix.serial('under node --watch, the files that a worker loads reach the watcher', async (t) => {
+  const { fake } = fakeForks(t)
+  const fork = cluster.fork.bind(cluster)
+  let worker: Worker | undefined
+  replace(t, cluster, 'fork', () => (worker = fork()))
+  await using _ = await startWorkers({ ...QUICK, exec: 'a.js' })
+  const files = [{ 'watch:import': [] }, { 'watch:require': [] }]
+  worker?.emit('message', files[0])
+  process.env['WATCH_REPORT_DEPENDENCIES'] = '1'
+  for (const message of [null, ...files]) worker?.emit('message', message)
+  t.deepEqual(fake.sent, files)
+})
+
+test.serial('a connection in transit is closed unless another worker can answer it', async (t) => {
+  const events = { onWarning: () => undefined }
   const messages: Record<string, object> = {
     leave: { cmd, act: 'close', key: 'a' },
     accept: { cmd, ack: 1, accepted: true },
@@ -335,12 +311,12 @@ test.serial('a connection in transit is closed unless another worker can answer 
     foreign: { ack: 1 },
   }
   for (const [other, steps, expected] of [
-    ['listens', 'foreign close', 'closed disconnect'],
-    ['listens', 'leave close', 'returned disconnect'],
-    ['listens', 'disconnect close', 'disconnect returned'],
+    ['listens', 'foreign exit', 'closed disconnect'],
+    ['listens', 'leave exit', 'returned disconnect'],
+    ['listens', 'disconnect exit', 'disconnect returned'],
     ['listens', 'leave refuse', 'returned'],
-    ['idle', 'leave close', 'closed disconnect'],
-    ['idle', 'leave accept close', 'disconnect'],
+    ['idle', 'leave exit', 'closed disconnect'],
+    ['idle', 'leave accept exit', 'disconnect'],
     ['idle', 'leave refuse', 'closed returned'],
     ['unknown', 'leave refuse', 'returned'],
     ['gone', 'leave refuse', 'closed returned'],
@@ -353,8 +329,8 @@ test.serial('a connection in transit is closed unless another worker can answer 
       1: { process: child, isConnected: () => true },
       2: { process: second, isConnected: () => other !== 'gone' },
     })
-    trackHandoffs(child, {} as never)
-    if (other === 'listens' || other === 'idle') trackHandoffs(second, {} as never)
+    trackHandoffs(child, events)
+    if (other === 'listens' || other === 'idle') trackHandoffs(second, events)
     for (const message of [
       { cmd, key: 'a' },
       { cmd, key: 'b', errno: -1 },
@@ -376,6 +352,7 @@ test.serial('a connection in transit is closed unless another worker can answer 
     } as never)
     for (const step of steps.split(' '))
       child.emit(step in messages ? 'internalMessage' : step, messages[step])
+    for (let turn = 0; turn < 2; turn += 1) await setImmediate()
     t.is(seen.join(' '), expected, `${other} ${steps}`)
     t.deepEqual(
       [portCountOf(child), portCountOf(second)],
@@ -412,16 +389,7 @@ onUnix.serial('primaries take the first free control socket, and are all found',
   t.false(second.isMissing())
 })
 
-test.serial('half of the voters are no majority, and an exact fit needs no warning', (t) => {
+test.serial('half of the voters are no majority', (t) => {
   const leader = { ...NO_REPLICA, voters: 4, votes: [1], votersInSync: [1, 2, 3] }
   t.false(canSpare(leader, [NO_REPLICA, leader], false))
-  const sizes = [90, 50, 60].map((mib) => mib * 2 ** 20)
-  const warningAt = (availableBytes: number) =>
-    overlapWarning(sizes, { totalBytes: 2 ** 30, availableBytes })
-  t.is(warningAt(20 * 2 ** 20), undefined)
-  t.regex(warningAt(20 * 2 ** 20 - 1)!, /20 MiB, and 19 of .* more memory$/)
-  t.deepEqual(
-    [2 ** 26, 2 ** 60].map((bytes) => !overlapWarning([bytes])),
-    [true, false],
-  )
 })

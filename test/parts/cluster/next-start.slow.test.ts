@@ -9,7 +9,7 @@ import { COMMAND } from '../cli/support.js'
 import { HANG_MS, service, site } from './site.js'
 import { request } from './support.js'
 
-test.serial('a reload refuses empty data, and warns only of a move to other data', async (t) => {
+test.serial('a reload refuses empty data, and moves to other data only with --force', async (t) => {
   const { root, current, data, port, release, start, run } = await site(t)
   const serve = async (name: string) => {
     const clientPort = await freePorts(1)
@@ -28,7 +28,10 @@ test.serial('a reload refuses empty data, and warns only of a move to other data
     return clientPort
   }
   const [one, two] = await Promise.all([serve('one'), serve('two')])
-  const reloadWith = (text: string) => (writeFileSync(`${current}/.env`, text), run('reload'))
+  const reloadWith = (text: string, ...flags: string[]) => (
+    writeFileSync(`${current}/.env`, text),
+    run('reload', ...flags)
+  )
   release('a')
   writeFileSync(`${current}/.env`, `VIVARIUM_CONNECT=127.0.0.1:${one}`)
   await start('--dir', data, '--dotenv', '.env')
@@ -38,47 +41,45 @@ test.serial('a reload refuses empty data, and warns only of a move to other data
   t.is(refused.code, 1)
   t.regex(refused.stderr, /would start with empty data/)
   t.deepEqual(readdirSync(data).sort(), ['.gitignore', 'start1.ctl'])
-  t.notRegex((await reloadWith(`VIVARIUM_CONNECT=localhost:${one}`)).stderr, /moves|FAILED/)
+  t.is((await reloadWith(`VIVARIUM_CONNECT=localhost:${one}`)).code, 0)
   t.is(await request(port, '/count'), '2')
-  const fallback = `open(process.env.ZK ? { connect: 'localhost:' + process.env.ZK } : { dir: '${root}/local' })`
-  const withCache = `await open('${root}/cache')\nconst shared = await ${fallback}`
-  release('c', service('c').replace('open()', fallback))
-  t.is((await reloadWith(`ZK=${one}\nUNRELATED=${String(one)[0]}`)).code, 0)
-  t.regex((await reloadWith('')).stderr, /would start with empty data/)
-  release('d', service('d').replace('const shared = await open()', withCache))
-  t.is((await reloadWith(`ZK=${one}`)).code, 0)
-  t.regex((await reloadWith('')).stderr, /would start with empty data/)
-  t.deepEqual(
-    ['cache', 'local'].map((name) => existsSync(`${root}/${name}`)),
-    [true, false],
+  const other = `VIVARIUM_CONNECT=127.0.0.1:${two}`
+  t.regex(
+    (await reloadWith(other)).stderr,
+    /FAILED: [^]*To move to other data on purpose, reload with --force/,
   )
-  release('e')
-  const moved = await reloadWith(`VIVARIUM_CONNECT=127.0.0.1:${two}`)
-  t.is(moved.code, 0)
-  t.regex(moved.stderr, /worker 1 moves to other data/)
+  t.is(await request(port, '/count'), '3')
+  t.is((await reloadWith(other, '--force')).code, 0)
+  t.is(await request(port, '/count'), '1')
 })
 
-test.serial('a new directory is not created, and an ignored one is named', async (t) => {
+test.serial('a reload creates no directory in place of the one with the data', async (t) => {
   const { root, current, data, release, start, run } = await site(t)
   release('a')
   writeFileSync(`${current}/.env`, `VIVARIUM_DIR=${data}`)
   await start('--dotenv', '.env')
   writeFileSync(`${current}/.env`, `VIVARIUM_DIR=${root}/typo`)
   const { code, stderr } = await run('reload')
-  t.is(code, 0)
-  t.regex(stderr, /at the next start of the service, VIVARIUM_DIR .*\/typo/)
+  t.is(code, 1)
+  t.regex(stderr, /would start with empty data in \S+typo, whereas its predecessor had \S+data/)
   release('b', service('b', '', "'./own'"))
   writeFileSync(`${current}/.env`, `VIVARIUM_DIR=${data}`)
   t.is((await run('reload')).code, 1)
   t.deepEqual([`${root}/typo`, `${current}/own`].filter(existsSync), [])
 })
 
-test.serial('a release may add a directory while it opens its data', async (t) => {
+test.serial('a release may add a directory if it opens the former data first', async (t) => {
   const { root, data, release, start, run } = await site(t)
   release('a')
   await start('--dir', data)
-  const both = `const [, shared] = await Promise.all([open('${root}/cache'), open()])`
-  release('b', service('b').replace('const shared = await open()', both))
+  const opening = (calls: string) => service('b').replace('const shared = await open()', calls)
+  release('b', opening(`await open('${root}/cache'); const shared = await open()`))
+  t.regex(
+    (await run('reload')).stderr,
+    /FAILED: [^]*To add further data, open the former data first/,
+  )
+  t.false(existsSync(`${root}/cache`))
+  release('c', opening(`const [shared] = await Promise.all([open(), open('${root}/cache')])`))
   t.is((await run('reload')).code, 0)
   t.true(existsSync(`${root}/cache`))
 })
@@ -95,10 +96,9 @@ test.serial('releases share a socket through a link, and another host is named',
   deploy('a', '127.0.0.2')
   await start('--dir', data)
   deploy('b', '127.0.0.1')
-  const { code, stderr } = await run('reload')
-  t.is(code, 0)
-  t.notRegex(stderr, /socket/)
-  t.regex(stderr, /of 127\.0\.0\.1, whereas other processes have 127\.0\.0\.2/)
+  t.regex((await run('reload')).stderr, /FAILED: .* without port \d+ of 127\.0\.0\.2, which/)
+  deploy('c', '127.0.0.2')
+  t.is((await run('reload')).code, 0)
 })
 
 test.serial('a worker can remove the directory of a socket of its own', async (t) => {
@@ -159,17 +159,17 @@ for (const call of [
       'a',
       service('a').replace("if (url === '/job')", `if (url === '/close') void ${call}\n$&`),
     )
-    await start('--dir', data, '--strict-ports')
+    await start('--dir', data)
     await request(port, '/close')
     await eventually('a sick worker', async () => (await run('workers')).code === 1, HANG_MS)
+    t.regex((await run('workers')).stdout, /is sick: it (lacks port|has closed its channel)/)
     t.is((await run('reload')).code, 0)
     t.deepEqual([await request(port), (await run('workers')).code], ['a a', 0])
   })
 
 test.serial('a job that has loaded signal-exit gets its time, and its hook runs', async (t) => {
   const { data, port, release, start, run, releaseJob } = await site(t)
-  const hook =
-    ";(await import('signal-exit')).onExit(() => process.connected && console.log('the hook runs'))"
+  const hook = ";(await import('signal-exit')).onExit(() => console.log('the hook runs'))"
   release('a', service('a').replace(/gracefulShutdown\(.*/, hook))
   const primary = await start('--dir', data)
   await request(port, '/job')
@@ -183,56 +183,14 @@ test.serial('a job that has loaded signal-exit gets its time, and its hook runs'
   t.deepEqual(primary.lines, ['the job begins', 'the job is done', 'the hook runs'])
 })
 
-test.serial('a hook of signal-exit can write, also with an archive', async (t) => {
-  const { root, data, release, start, run } = await site(t)
-  const hook = `;(await import('signal-exit')).onExit(() => {
-    shared.store('last').set('word', 1).then(() => shared.close()).then(() => {
-      console.log('the hook has written')
-    })
-    return true
-  })`
-  release('a', service('a').replace(/gracefulShutdown\(.*/, hook))
-  mkdirSync(`${root}/archive`)
-  writeFileSync(
-    `${root}/env`,
-    `VIVARIUM_ARCHIVE=${root}/archive\nVIVARIUM_SECRET=${'s'.repeat(32)}`,
-  )
-  const primary = await start('--dir', data, '--dotenv', `${root}/env`)
-  t.is((await run('reload')).code, 0)
-  await primary.said('the hook has written')
-  t.notRegex(primary.stderr, /is killed/)
-})
-
-test.serial('the commands show what a worker offers, and name a lost queue', async (t) => {
+test.serial('`workers` shows what a worker offers', async (t) => {
   const { data, port, release, start, run } = await site(t)
   release('a')
   await start('--dir', data)
-  const line = `worker 1 of service: port ${port}, the consumer of /queues/jobs\n`
+  const line = `worker 1 of service: port ${port} of 127.0.0.1, the consumer of /queues/jobs\n`
   const asTerminal = ['--import', 'data:text/javascript,process.stdout.isTTY=true']
   const listInTerminal = (): string =>
     String(spawnSync(process.execPath, [...asTerminal, COMMAND, 'workers', '--dir', data]).stdout)
   await eventually('the list', () => listInTerminal().endsWith(line), HANG_MS)
   t.regex((await run('workers')).stdout, /^NAME .*\nservice .*\n$/, 'a script gets only the table')
-
-  const withoutQueue = service('b', 'ready()').replace("shared.queue('jobs').work", 'void ')
-  release('b', `import { ready } from 'vivarium/cluster'${withoutQueue}`)
-  const { code, stderr } = await run('reload')
-  t.is(code, 0)
-  t.regex(stderr, /no worker runs the consumer of \/queues\/jobs any more/)
-  t.deepEqual(JSON.parse((await run('workers', '--json')).stdout).offers, [`port ${port}`])
-})
-
-test.serial('a worker is sick when it closes its only port after a request', async (t) => {
-  const { data, release, start, run } = await site(t)
-  release(
-    'a',
-    `import { createServer } from 'node:http'
-    import { open } from 'vivarium'
-    await open()
-    const server = createServer((request, response) => response.end('a', () => server.close()))
-    server.listen(process.env.PORT, '127.0.0.1')`,
-  )
-  await start('--dir', data)
-  const isSick = async () => /is sick: it no longer listens/.test((await run('workers')).stdout)
-  await t.notThrowsAsync(eventually('the worker is sick', isSick, HANG_MS))
 })

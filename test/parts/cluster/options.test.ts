@@ -46,13 +46,21 @@ test('a file URL in `exec` may have a host or upper case, and an invalid one is 
 })
 
 test('invalid options for deployments are refused by name', (t) => {
-  const invalid = { cwd: '', overlap: 1, minUptime: -1, maxRestartDelay: '1s', maxMemory: 500 }
-  for (const [name, value] of Object.entries({ ...invalid, keepPortsOpen: 1 })) {
+  const invalid = { cwd: '', dotenv: '', minUptime: -1, maxRestartDelay: '1s', maxMemory: 500 }
+  for (const [name, value] of Object.entries(invalid)) {
     t.throws(() => checkWorkersOptions({ exec: 'a.js', [name]: value }), {
       code: 'BAD_ARGUMENTS',
       message: new RegExp(`^option '${name}'`),
     })
   }
+})
+
+test('the options of earlier releases are refused by name', (t) => {
+  for (const name of ['overlap', 'keepPortsOpen'])
+    t.throws(() => checkWorkersOptions({ exec: 'a.js', [name]: true }), {
+      code: 'BAD_ARGUMENTS',
+      message: new RegExp(`'${name}'`),
+    })
 })
 
 test('a memory limit may be typed in any usual form, but needs its unit', (t) => {

@@ -1,7 +1,4 @@
-/**
- * Overlap, probation, backoff, scaling and the memory limit. The workers only pretend to be
- * clients.
- */
+/** Replacements, backoff, scaling and the memory limit. The workers open no data. */
 import cluster from 'node:cluster'
 import { once } from 'node:events'
 import { existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -11,13 +8,13 @@ import type { ExecutionContext } from 'ava'
 import { startWorkers } from '../../../lib/cluster/index.js'
 import type { WorkersOptions } from '../../../lib/cluster/index.js'
 import { eventually, freePorts, pause, temporaryDirectory, warningsLike } from '../../support.js'
-import { CONNECTED } from './connected.js'
 import { isRunning } from './support.js'
 
 /** A limit only for tests that hang. */
 const HANG_MS = 240_000
 const HANGS = "process.on('SIGTERM', () => process.exit()); setInterval(() => {}, 1000);"
-const READY = `${HANGS} ${CONNECTED}`
+const READY = `${HANGS} process.send('ready');`
+const BLOCKS = 'Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)'
 const listens = (port: number): string =>
   `require('node:net').createServer().listen(${port}, '127.0.0.1')`
 
@@ -26,50 +23,68 @@ async function start(t: ExecutionContext, options: Partial<WorkersOptions>, prog
   const exec = `${temporaryDirectory(t)}/program.cjs`
   const write = (text: string): void => writeFileSync(exec, text)
   write(program)
-  const workers = await startWorkers({ exec, ...options })
-  t.teardown(() => workers.close())
+  const workers = await startWorkers({ exec, workers: 1, minUptime: 0, ...options })
+  t.teardown(() => workers.close().catch(() => undefined))
   return { workers, write, exec, pids: () => workers.status().map(({ pid }) => pid ?? NaN) }
 }
 
-test('a version that crashes within `minUptime` replaces one worker, and none with overlap', async (t) => {
-  for (const overlap of [false, true]) {
-    const serves = `${READY} require('node:diagnostics_channel').channel('vivarium:ready').publish();`
-    const { workers, write, pids } = await start(
-      t,
-      { workers: 2, overlap, minUptime: HANG_MS },
-      serves,
-    )
-    const before = pids()
-    write(`${serves} setTimeout(() => process.exit(3), 800)`)
-    await t.throwsAsync(workers.restart(), { code: 'WORKER_FAILED', message: /exit code 3/ })
-    t.deepEqual(
-      pids().map((pid) => before.includes(pid)),
-      [overlap, true],
-    )
-  }
+test('a version that crashes within `minUptime` replaces no worker', async (t) => {
+  const { workers, write, pids } = await start(t, { workers: 2, minUptime: HANG_MS })
+  const before = pids()
+  write(`${READY} setTimeout(() => process.exit(3), 800)`)
+  await t.throwsAsync(workers.restart(), { code: 'WORKER_FAILED', message: /exit code 3/ })
+  t.deepEqual(pids(), before)
 })
 
-test('an old process stays until its successor listens on as many ports', async (t) => {
+test('a successor that lacks one of two ports takes over only with `force`', async (t) => {
   const port = await freePorts(2)
-  const both = `${listens(port)}; ${listens(port + 1)}.on('listening', () => { ${READY} })`
-  const { workers, write, pids } = await start(t, { overlap: true, readyTimeout: 10_000 }, both)
+  const { workers, write, pids } = await start(
+    t,
+    {},
+    `${listens(port)}; ${listens(port + 1)}; ${READY}`,
+  )
   const before = pids()
-  write(READY + listens(port))
-  await t.throwsAsync(workers.restart(), { message: /listens on 1 of the 2 ports/ })
+  write(`${listens(port)}; ${READY}`)
+  await t.throwsAsync(workers.restart(), {
+    message: new RegExp(`without port ${port + 1} of 127.0.0.1, which`),
+  })
   t.deepEqual(pids(), before)
+  await workers.restart({ force: true })
+  t.notDeepEqual(pids(), before)
 })
 
 test('an old process stays if its successor enters an endless loop', async (t) => {
-  const options = { overlap: true, readyTimeout: 10_000, stopTimeout: 100 }
-  const { workers, write, pids } = await start(t, options)
+  const { workers, write, pids } = await start(t, { hangTimeout: 4000 })
   const before = pids()
-  write(`${READY} Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)`)
-  await t.throwsAsync(workers.restart(), { message: /event loop of worker 1 was blocked/ })
+  write(`${READY} ${BLOCKS}`)
+  await t.throwsAsync(workers.restart(), { message: /its event loop has been blocked/ })
   t.deepEqual(pids(), before)
 })
 
+test('a restart fails if the new process hangs after the last handover', async (t) => {
+  const old = `${READY} process.on('exit', () => {
+    fs.writeFileSync(__filename + '.stops', '')
+    while (!fs.existsSync(__filename + '.blocked'));
+  })`
+  const { workers, write } = await start(
+    t,
+    { hangTimeout: 4000 },
+    `const fs = require('node:fs'); ${old}`,
+  )
+  write(`const fs = require('node:fs'); ${READY} setInterval(() => {
+    if (!fs.existsSync(__filename + '.stops')) return
+    fs.rmSync(__filename + '.stops')
+    fs.writeFileSync(__filename + '.blocked', '')
+    ${BLOCKS}
+  }, 10)`)
+  await t.throwsAsync(workers.restart(), {
+    code: 'WORKER_FAILED',
+    message: /its event loop has been blocked/,
+  })
+})
+
 test('an abort, a later restart and `close` each stop a successor that hangs', async (t) => {
-  const { workers, write, pids, exec } = await start(t, { overlap: true })
+  const { workers, write, pids, exec } = await start(t, {})
   const successor = async (): Promise<number> => {
     await eventually('a successor', () => existsSync(`${exec}${pids()[1]}`), HANG_MS)
     return pids()[1]!
@@ -98,24 +113,22 @@ test('an abort, a later restart and `close` each stop a successor that hangs', a
 })
 
 test.serial('calls of `scale` take effect in order, also during a restart', async (t) => {
-  for (const overlap of [false, true]) {
-    const { workers, pids } = await start(t, { workers: 3, overlap, minUptime: 0 })
-    const [before, seen] = [pids(), new Set(pids())]
-    workers.on('worker', ({ pid }) => void (pid && seen.add(pid)))
-    await Promise.all([workers.restart(), workers.scale(4), workers.scale(1), workers.scale(2)])
-    t.deepEqual(
-      workers.status().map(({ number, state }) => [number, state]),
-      [
-        [1, 'ready'],
-        [2, 'ready'],
-      ],
-    )
-    t.deepEqual(
-      [...seen].filter(isRunning).toSorted((a, b) => a - b),
-      pids().toSorted((a, b) => a - b),
-    )
-    t.false(before.some(isRunning))
-  }
+  const { workers, pids } = await start(t, { workers: 3 })
+  const [before, seen] = [pids(), new Set(pids())]
+  workers.on('worker', ({ pid }) => void (pid && seen.add(pid)))
+  await Promise.all([workers.restart(), workers.scale(4), workers.scale(1), workers.scale(2)])
+  t.deepEqual(
+    workers.status().map(({ number, state }) => [number, state]),
+    [
+      [1, 'ready'],
+      [2, 'ready'],
+    ],
+  )
+  t.deepEqual(
+    [...seen].filter(isRunning).toSorted((a, b) => a - b),
+    pids().toSorted((a, b) => a - b),
+  )
+  t.false(before.some(isRunning))
 })
 
 test('`scale` refuses a bad number, and removes new workers that cannot start', async (t) => {
@@ -130,52 +143,59 @@ test('`scale` refuses a bad number, and removes new workers that cannot start', 
   await t.throwsAsync(workers.scale(2), { code: 'WORKER_FAILED' })
 })
 
-test.serial('`maxRestartDelay` limits the backoff', async (t) => {
-  const { workers, write, pids } = await start(t, { maxRestartDelay: 0 })
+test.serial('a worker that keeps crashing is restarted without a long backoff', async (t) => {
+  const { workers, write, pids } = await start(t, {})
   write('process.exit(1)')
   process.kill(pids()[0]!, 'SIGKILL')
-  // With the default backoff, this would take more than three minutes.
-  await eventually('many crashes', () => workers.status()[0]!.failures >= 22, 180_000)
+  // Without the limit of `maxRestartDelay`, this would take more than three minutes.
+  await eventually('many crashes', () => workers.status()[0]!.failures >= 14, 180_000)
   t.like(workers.status()[0], { death: { code: 1 } })
 })
 
 test('only a worker above `maxMemory` is replaced, and it stays while its successor fails', async (t) => {
-  const warnings = warningsLike(t, /memory limit/)
+  const warnings = warningsLike(t, /memory limit|the replacement of/)
   const leaks = `${READY} if (process.env.NODE_APP_INSTANCE === '1') globalThis.leak = Buffer.alloc(2e8, 1)`
-  const { workers, write, pids } = await start(
-    t,
-    { workers: 2, overlap: true, maxMemory: 1.8e8 },
-    leaks,
-  )
+  const { workers, write, pids } = await start(t, { workers: 2, maxMemory: 1.8e8 }, leaks)
   const before = pids()
   write('process.exit(4)')
   await eventually('a failed attempt', async () => (await warnings()).length >= 2, HANG_MS)
-  t.regex((await warnings()).join('\n'), /^worker 2 is replaced.*\n.*keeps running.*exit code 4/)
+  t.regex(
+    (await warnings()).join('\n'),
+    /^process \d+ of worker 2 is replaced.*\n.*has failed.*exit code 4/,
+  )
   t.deepEqual(pids(), before)
   write(READY)
   await eventually('the replacement', () => pids().length === 2 && pids()[1] !== before[1], HANG_MS)
   t.like(workers.status(), [{ pid: before[0] }, { state: 'ready', death: undefined }])
 })
 
-test.serial('a restart warns if a relative `exec` has lost the link to the release', async (t) => {
-  const warnings = warningsLike(t, /symbolic link/)
-  const [dir, cwd, { PWD }] = [temporaryDirectory(t), process.cwd(), process.env]
-  for (const name of ['a', 'b']) mkdirSync(`${dir}/${name}`)
-  writeFileSync(`${dir}/a/program.cjs`, READY)
-  symlinkSync('a', `${dir}/current`)
-  process.chdir((process.env.PWD = `${dir}/current`))
-  t.teardown(() => process.chdir((process.env.PWD = PWD ?? cwd)))
-  const { workers } = await start(t, { exec: 'program.cjs', minUptime: 0 })
-  await workers.restart()
-  t.deepEqual(await warnings(), [])
-  rmSync(`${dir}/current`)
-  symlinkSync('b', `${dir}/current`)
-  await workers.restart()
-  t.regex(
-    (await warnings()).join(),
-    /current now leads to \S+b, but the workers are restarted with \S+a\/program/,
-  )
-})
+test.serial(
+  'a restart follows the link of its directory, or refuses to run the old release',
+  async (t) => {
+    const [dir, cwd, { PWD }] = [temporaryDirectory(t), process.cwd(), process.env]
+    for (const name of ['a', 'b']) {
+      mkdirSync(`${dir}/${name}`)
+      writeFileSync(
+        `${dir}/${name}/program.cjs`,
+        `require('node:fs').writeFileSync('ran', ''); ${READY}`,
+      )
+    }
+    symlinkSync('a', `${dir}/current`)
+    process.chdir((process.env.PWD = `${dir}/current`))
+    t.teardown(() => process.chdir((process.env.PWD = PWD ?? cwd)))
+    const relative = await start(t, { exec: 'program.cjs' })
+    const real = await start(t, { exec: `${dir}/a/program.cjs` })
+    await real.workers.restart()
+    rmSync(`${dir}/current`)
+    symlinkSync('b', `${dir}/current`)
+    await t.throwsAsync(real.workers.restart({ force: true }), {
+      code: 'WORKER_FAILED',
+      message: /would run \S+a\/program.cjs, and not \S+b\/program.cjs/,
+    })
+    await relative.workers.restart()
+    t.true(existsSync(`${dir}/b/ran`))
+  },
+)
 
 /** The first worker blocks on SIGUSR2 while a connection is sent to it, and then runs `then`. */
 async function inTransit(t: ExecutionContext, then: string) {

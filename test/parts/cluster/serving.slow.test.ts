@@ -1,20 +1,15 @@
 /** Gateways in workers, and workers that outlast `stopTimeout`. */
 import cluster from 'node:cluster'
-import { pathToFileURL } from 'node:url'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { connect } from '../../../lib/client/index.js'
 import { startWorkers } from '../../../lib/cluster/index.js'
 import type { Workers, WorkersOptions } from '../../../lib/cluster/index.js'
-import { eventually, freePorts, rootPath, temporaryDirectory, warningsLike } from '../../support.js'
-import { writeProgram } from './support.js'
+import { eventually, freePorts, temporaryDirectory, warningsLike } from '../../support.js'
+import { moduleUrl, writeProgram } from './support.js'
 
 /** A limit only for tests that hang. */
 const HANG_MS = 240_000
-
-function moduleUrl(name: string): string {
-  return pathToFileURL(rootPath(`dist/module/${name}.js`)).href
-}
 
 /** Resolves when each worker has sent a text. `said` gets later texts too. */
 async function start(
@@ -31,8 +26,8 @@ async function start(
   t.teardown(() => void cluster.off('message', note))
   const dir = temporaryDirectory(t)
   const exec = writeProgram(dir, rest, true)
-  const workers = await startWorkers({ dir: `${dir}/data`, exec, ...options })
-  t.teardown(() => workers.close())
+  const workers = await startWorkers({ dir: `${dir}/data`, exec, minUptime: 0, ...options })
+  t.teardown(() => workers.close().catch(() => undefined))
   await eventually('the programs run', () => said.length === options.workers, HANG_MS)
   return { workers, said }
 }
@@ -49,16 +44,21 @@ test.serial('workers share a gateway’s port unless `sharePort` is false', asyn
   const client = await connect(`127.0.0.1:${port}`, { sessionTimeout: 40_000 })
   t.teardown(() => client.close())
   await client.create('/here', '', { ephemeral: true })
-  await workers.restart()
+  // The port that is not shared stays with the old process until that has stopped.
+  await t.throwsAsync(workers.restart(), { message: new RegExp(`without port ${port + 1} `) })
+  await workers.restart({ force: true })
   t.not(await client.patient.exists('/here'), null)
 })
 
-test.serial('a worker that outlasts `stopTimeout` is killed with a warning', async (t) => {
-  const warnings = warningsLike(t, /stopTimeout/)
-  const rest = `process.on('SIGTERM', () => undefined)
+test.serial(
+  'a worker that outlasts `stopTimeout` is killed with a warning, and fails `close`',
+  async (t) => {
+    const warnings = warningsLike(t, /stopTimeout/)
+    const rest = `process.on('SIGTERM', () => undefined)
     setInterval(() => undefined, 1000)
     process.send('begun')`
-  const { workers } = await start(t, rest, { workers: 1, stopTimeout: 50 })
-  await workers.close()
-  t.regex((await warnings()).join(), /^worker 1 is killed: .* within 50 ms/)
-})
+    const { workers } = await start(t, rest, { workers: 1, stopTimeout: 50 })
+    await t.throwsAsync(workers.close(), { code: 'WORKER_FAILED', message: /ended with SIGKILL/ })
+    t.regex((await warnings()).join(), /of worker 1 is killed: .* stopTimeout .* 50 ms/)
+  },
+)

@@ -1,10 +1,9 @@
 /**
- * `startWorkers` starts, restarts, replaces and ends the processes of programs that have no code
- * for it.
+ * `startWorkers` starts, restarts, replaces and ends the processes of programs that join an
+ * ensemble.
  */
 import cluster from 'node:cluster'
 import { writeFileSync } from 'node:fs'
-import { pathToFileURL } from 'node:url'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { startWorkers } from '../../../lib/cluster/index.js'
@@ -12,15 +11,8 @@ import type { Workers, WorkersOptions, WorkerStatus } from '../../../lib/cluster
 import { join } from '../../../lib/index.js'
 import { Queue } from '../../../lib/recipes/index.js'
 import { CAN_LIMIT_FILE_SIZE, limitFileSize } from '../../file-size-limit.js'
-import {
-  Child,
-  eventually,
-  freePorts,
-  programPath,
-  rootPath,
-  temporaryDirectory,
-} from '../../support.js'
-import { isRunning, request, writeProgram } from './support.js'
+import { Child, eventually, freePorts, programPath, temporaryDirectory } from '../../support.js'
+import { isRunning, moduleUrl, request, writeProgram } from './support.js'
 
 /** A limit only for tests that hang. The machine may be busy with other tests. */
 const HANG_MS = 240_000
@@ -35,7 +27,15 @@ async function start(
   t.timeout(HANG_MS)
   const dir = temporaryDirectory(t)
   const exec = writeProgram(dir, rest)
-  const workers = await startWorkers({ dir: `${dir}/data`, size: 3, exec, ...options })
+  const { size = 3 } = options
+  const workers = await startWorkers({
+    dir: `${dir}/data`,
+    size,
+    workers: size,
+    minUptime: 0,
+    exec,
+    ...options,
+  })
   t.teardown(() => workers.close())
   return workers
 }
@@ -103,7 +103,7 @@ test.serial(
     const dir = temporaryDirectory(t)
     const broken = `${dir}/broken.js`
     writeFileSync(broken, 'process.exit(7)')
-    const failure = await t.throwsAsync(startWorkers({ dir, exec: broken }), {
+    const failure = await t.throwsAsync(startWorkers({ dir, exec: broken, workers: 1 }), {
       message: /^worker 1 has died 3 times in a row, the last time with exit code 7/,
     })
     t.is(failure && 'code' in failure ? failure.code : undefined, 'WORKER_FAILED')
@@ -148,17 +148,6 @@ test.serial('a program may close its session without being restarted', async (t)
   cluster.workers?.[Object.keys(cluster.workers)[0] ?? '']?.send('close')
   await eventually('it is closed', () => workers.status()[0]?.state === 'starting', HANG_MS)
   t.deepEqual(pidsOf(workers), before)
-})
-
-test.serial('a restart waits for `ready()`, up to a timeout', async (t) => {
-  t.timeout(HANG_MS)
-  const dir = temporaryDirectory(t)
-  const library = pathToFileURL(rootPath('dist/module/cluster.js')).href
-  const exec = writeProgram(dir, `const { ready } = await import('${library}'); ready(); ${IDLE}`)
-  const workers = await startWorkers({ dir: `${dir}/data`, exec, readyTimeout: 3000 })
-  t.teardown(() => workers.close())
-  writeProgram(dir, IDLE)
-  await t.throwsAsync(workers.restart(), { message: /^worker 1 was not ready within 3000 ms: / })
 })
 
 test.serial(
@@ -226,8 +215,7 @@ for (const [how, ending] of Object.entries({
   test.serial(`a program ${how} finishes its item, although it awaits its schedule`, async (t) => {
     t.timeout(HANG_MS)
     const dir = temporaryDirectory(t)
-    const recipes = pathToFileURL(rootPath('dist/module/recipes.js')).href
-    const rest = `const { Queue, schedule } = await import('${recipes}')
+    const rest = `const { Queue, schedule } = await import('${moduleUrl('recipes')}')
       ${ending}
       process.on('exit', (code) => code === 0 || process.send('crashed'))
       const queue = new Queue(zk, '/jobs')
@@ -237,6 +225,7 @@ for (const [how, ending] of Object.entries({
         while (!zk.draining) await new Promise((resolve) => setTimeout(resolve, 200))
         await zk.create('/finished')
       })
+      process.send('ready')
       await schedule(zk, 'report', '0 3 * * *', () => undefined)`
     const said: unknown[] = []
     const note = (_: unknown, message: unknown): void => void said.push(message)

@@ -27,10 +27,12 @@ for (const [name, deletion] of [
       import { unlink } from 'node:fs/promises'
       import { createServer } from 'node:http'
       import { open } from 'vivarium'
+      import { ready } from 'vivarium/cluster'
       const path = '${path}'
       ${deletion}
       await open()
-      createServer((request, response) => response.end('${version}')).listen({ path, writableAll: true })`
+      createServer((request, response) => response.end('${version}')).listen({ path, writableAll: true })
+      ready()`
       const port = await startNginx(
         t,
         locationIn('docs/running/workers.md').replace('/run/service', root),
