@@ -18,7 +18,14 @@ export interface ChangeOptions {
 }
 
 /** A change is complete, but a process that it has stopped has not ended well. */
-export class FailedStops extends ZooKeeperError {}
+export class FailedStops extends ZooKeeperError {
+  readonly failures: readonly string[]
+
+  constructor(done: string, failures: readonly string[]) {
+    super('WORKER_FAILED', `${done}, but ${failures.join('; ')}`)
+    this.failures = failures
+  }
+}
 
 export class Change {
   readonly drainMs: number
@@ -69,9 +76,13 @@ export class Change {
     if (isOwn && failure !== undefined) this.#failures.push(failure)
   }
 
+  /** Takes on those of the reload that has overtaken this one. */
+  addFailures(failures: readonly string[]): void {
+    this.#failures.push(...failures)
+  }
+
   /** @param done What the change has achieved nevertheless. */
   checkStops(done: string): void {
-    if (this.#failures.length > 0)
-      throw new FailedStops('WORKER_FAILED', `${done}, but ${this.#failures.join('; ')}`)
+    if (this.#failures.length > 0) throw new FailedStops(done, this.#failures)
   }
 }

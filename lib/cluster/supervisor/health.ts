@@ -70,7 +70,7 @@ export function problemOf(
     return `it was restarted at least ${FAILURES_MAX} times in the last ${FREQUENT_MINUTES} minutes`
   if (process === undefined) return worker.crashLoop?.replace(/:?\n.*/s, '')
   if (process.failure !== undefined) return process.failure.message
-  if (now - process.ledAt >= SICK_MS)
+  if (!process.hasLeader && now - process.ledAt >= SICK_MS)
     return `it has had no leader for ${Math.floor((now - process.ledAt) / 1000)} s`
   if (process.announced !== undefined || process.isLoading) return worker.lossOf(process)
   const advice = worker.offers === undefined ? `. ${READY_ADVICE}` : ''

@@ -61,15 +61,11 @@ export class Replacement {
   async replace(worker: SupervisedWorker, cause?: string): Promise<void> {
     const change = this.#change
     await change.until(() => this.#check())
-    const expected = worker.offers ?? worker.process?.child.offers ?? NO_OFFERS
+    // This counts only while the worker has no offers, which a restarted process can still add to.
+    const expected = worker.process?.child.offers ?? NO_OFFERS
     const successor = this.#startSuccessor(worker)
     try {
-      await change.untilInTime((isLate) => this.#readiness(worker, successor, expected, isLate))
-      const now = this.#context.machine.now()
-      await this.#stay(now, `worker ${worker.number} to reach its minimum uptime`)
-      await this.#untilAnswered(
-        () => this.#readiness(worker, successor, expected, true) ?? this.#votes(worker, now),
-      )
+      await this.#probation(worker, successor, expected)
     } catch (error) {
       // The failure is reported without waiting for the long jobs of the broken release.
       await change.stop(successor, 0)
@@ -83,6 +79,23 @@ export class Replacement {
     // If the new release fails during a long drain, the deployer must learn that at once.
     await change.until(() => this.#check() ?? (predecessor.death ? undefined : predecessor.awaited))
     await stopped
+  }
+
+  /** Resolves when the successor can take over. */
+  async #probation(
+    worker: SupervisedWorker,
+    successor: SupervisedProcess,
+    expected: Offers,
+  ): Promise<void> {
+    const lack = (isLate = true): string | undefined =>
+      this.#readiness(worker, successor, expected, isLate)
+    await this.#change.untilInTime(lack)
+    const { announced } = successor
+    const now = this.#context.machine.now()
+    await this.#stay(now, `worker ${worker.number} to reach its minimum uptime`)
+    await this.#untilAnswered(() => lack() ?? this.#votes(worker, now))
+    // If the predecessor has not called `ready`, the successor's call may have come meanwhile.
+    if (successor.announced !== announced) await this.#probation(worker, successor, expected)
   }
 
   #startSuccessor(worker: SupervisedWorker): SupervisedProcess {
@@ -123,10 +136,12 @@ export class Replacement {
     if (successor.announced === undefined) {
       const awaited = `worker ${number} to become ready: ${NOT_ANNOUNCED}`
       if (offers !== undefined && !(force && isLate)) return awaited
-      const loss = successor.report.inSync ? successor.lossOf(expected) : 'it is not in sync'
+      const loss = successor.report.inSync
+        ? successor.lossOf(offers ?? expected)
+        : 'it is not in sync'
       return loss && `${awaited}, and ${loss}`
     }
-    const missing = force ? undefined : missingOf(expected, successor.announced)
+    const missing = force ? undefined : missingOf(offers ?? expected, successor.announced)
     if (missing === undefined) return undefined
     throw workerFailed(
       `the new process of worker ${number} has called ready() without ${missing}, which the old one offered. If that is on purpose, reload with --force`,

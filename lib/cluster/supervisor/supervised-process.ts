@@ -163,13 +163,15 @@ export class SupervisedProcess {
     this.#blockingSince = isBlocking ? (this.#blockingSince ?? this.#ageMs) : undefined
     const { blockedMs } = this
     const blocked = `its event loop has been blocked for ${blockedMs} ms`
+    // Both times were set up to one interval after the check that they count from.
+    const isOverdue = this.#ageMs - CHECK_MS >= Math.max(this.#dueAt, this.#allowedUntil)
     const isSaving =
       this.report.shutdown?.lastSave === 'running' && this.#silentMs < SAVE_SILENCE_MS_MAX
     if (blockedMs >= settings.hangMs && !this.isLoading && this.report.isDebugged !== true)
       this.#kill(`${blocked}, which exceeds hangTimeout (--hang-timeout)`)
     else if (this.#ageMs - (this.#blockingSince ?? Infinity) >= settings.stallMs)
       this.#kill('it was suspended, and the other workers had no leader')
-    else if (this.#ageMs > Math.max(this.#dueAt, this.#allowedUntil) && !isSaving)
+    else if (isOverdue && !isSaving)
       this.#kill(`it has not ended within stopTimeout (--stop-timeout), ${settings.stopMs} ms`)
     else if (this.isHung && !this.#hasWarnedOfHang) {
       this.#hasWarnedOfHang = true

@@ -9,7 +9,7 @@ import { codeOf, reasonOf } from '../../core/base/kind.js'
 import type { OpenedData } from '../offers.js'
 import type { Settings } from '../options.js'
 import type { WorkerStatus } from '../worker-status.js'
-import { Change } from './change.js'
+import { Change, FailedStops } from './change.js'
 import type { ChangeOptions } from './change.js'
 import { healthOf, READY_ADVICE } from './health.js'
 import type { WorkerHealth } from './health.js'
@@ -40,6 +40,8 @@ export class Supervisor {
   /** The latest change that replaces processes. The next reload overtakes it. */
   #replacing: Change | undefined
   #memoryPausedUntil = 0
+  /** The workers that a scaling is still starting. They may not have reached `ready` yet. */
+  #added: readonly SupervisedWorker[] = []
 
   constructor(machine: Machine, settings: Settings, onStatus: (status: WorkerStatus) => void) {
     const notify: Context['notify'] = (kind, text) => {
@@ -104,7 +106,7 @@ export class Supervisor {
   async restart(options: ChangeOptions = {}): Promise<void> {
     const { machine } = this.#context
     throwIfAborted(options.signal)
-    const silent = this.#pool.workers.find(({ offers }) => offers === undefined)
+    const silent = this.#pool.workers.find((each) => !each.offers && !this.#added.includes(each))
     if (silent !== undefined && options.force !== true)
       throw workerFailed(
         `worker ${silent.number} has not called ready(), so nothing tells whether a new process works. ${READY_ADVICE}. Then reload once with --force, which also accepts a program without that call`,
@@ -112,20 +114,24 @@ export class Supervisor {
     const release = machine.release()
     const change = new Change(options, this.#pool, this.#context)
     const replacement = new Replacement(change, release, this.#pool, this.#context)
-    const done = this.#inTurn(change, options, () => replacement.replaceAll()).catch(
-      (error: unknown) => {
+    const done = this.#inTurn(change, options, () => replacement.replaceAll())
+      .catch((error: unknown) => {
         throwIfAborted(options.signal)
         if (change.overtakenBy === undefined) throw error
-        return change.overtakenBy
-      },
-    )
+        return change.overtakenBy.catch((later: unknown) => {
+          if (!(later instanceof FailedStops)) throw later
+          change.addFailures(later.failures)
+        })
+      })
+      .then(() => {
+        if (machine.release() !== release) throw switched(release, machine.release())
+        change.checkStops('all workers are replaced')
+      })
     if (this.#replacing !== undefined && this.#changes.has(this.#replacing))
       this.#replacing.overtakenBy = forOvertaken(done)
     this.#replacing = change
     this.#pool.check()
     await done
-    if (machine.release() !== release) throw switched(release, machine.release())
-    change.checkStops('all workers are replaced')
   }
 
   async scale(count: number, options: ChangeOptions = {}): Promise<void> {
@@ -216,7 +222,7 @@ export class Supervisor {
     const needsReady = pool.workers.some(({ offers }) => offers !== undefined)
     const deadline = machine.now() + change.readyMs + settings.uptimeMsMin
     pool.grow(count)
-    const added = pool.workers.slice(before)
+    const added = (this.#added = pool.workers.slice(before))
     try {
       await change.until(() => {
         const awaited = this.#startOf(added, settings.uptimeMsMin, needsReady)
@@ -226,6 +232,8 @@ export class Supervisor {
     } catch (error) {
       await this.#shrink(before, change, 0)
       throw error
+    } finally {
+      this.#added = []
     }
   }
 
