@@ -8,7 +8,6 @@ import { stoppedAmong } from '../../../lib/cluster/stopped-processes.js'
 import { eventually } from '../../support.js'
 import { IS_PROC_HIDDEN, where } from '../../systems.js'
 import { HAS_SIGNALS } from '../../../lib/shell/platform/system.js'
-import { ScriptedWorkers } from './scripted-workers.js'
 
 const worker = (pid: number, inSync: boolean, ...votes: number[]): Running => {
   return { child: { pid }, report: { inSync, votes } }
@@ -17,29 +16,14 @@ const BLOCKED = [worker(1, true, 1), worker(2, false), worker(3, true)]
 
 test('a stopped worker is replaced only if the others cannot go on without it', (t) => {
   const due = (stopped: number[], workers: Running[]) =>
-    blockersAmong(workers, { stoppedAmong: () => stopped }).map(({ child }) => child?.pid)
+    blockersAmong(workers, { stoppedAmong: () => stopped }).map(({ child }) => child.pid)
   t.deepEqual(due([1, 3], BLOCKED), [1], 'worker 3 has no vote')
   t.deepEqual(due([1], [worker(1, false), worker(2, false)]), [1], 'it was stopped in join')
   t.deepEqual(due([], [worker(1, true, 1), worker(2, false)]), [], 'it is only slow')
   t.deepEqual(due([1], [worker(1, true, 1), worker(2, true, 2), worker(3, false)]), [])
   t.deepEqual(due([1, 2, 3], BLOCKED), [], 'nobody waits for them')
-  const absent = { ...worker(2, false), child: undefined }
-  t.deepEqual(due([1], [worker(1, true, 1), absent]), [], 'the other one has no process')
-})
-
-test.serial('the timeout starts again when a worker continues', async (t) => {
-  const site = await new ScriptedWorkers(t, { workers: 2, stallTimeout: 1000 }).started()
-  site.child(1).say({ inSync: false })
-  site.child(2).say({ votes: [1] })
-  const signalsAfter = async (ms: number, stopped: number[]): Promise<string[]> => {
-    site.machine.stoppedAmong = () => stopped
-    await site.advance(ms)
-    return site.child(2).received
-  }
-  t.deepEqual(await signalsAfter(1000, [2]), [])
-  await signalsAfter(500, [])
-  t.deepEqual(await signalsAfter(1000, [2]), [])
-  t.deepEqual(await signalsAfter(500, [2]), ['SIGKILL'])
+  const absent = { ...worker(2, false), child: { pid: undefined } }
+  t.deepEqual(due([1], [worker(1, true, 1), absent]), [], 'the other one could not be started')
 })
 
 test('the option stallTimeout is a time or Infinity', (t) => {

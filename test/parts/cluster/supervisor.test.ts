@@ -1,373 +1,328 @@
-/** The exact times and texts of starts, deaths, hangs and stops. */
-import { ScriptedWorkers } from './scripted-workers.js'
-import { getEventListeners } from 'node:events'
+/**
+ * Single scenarios of the supervisor, with the processes of its simulation: its messages, its exact
+ * limits, and what the simulation leaves out.
+ */
 import test from 'ava'
-import { realMachine } from '../../../lib/cluster/real-machine.js'
-import { RestartHistory } from '../../../lib/cluster/supervisor/restart-history.js'
-import { causeOfDeath } from '../../../lib/cluster/worker-status.js'
-import { outcomeOf } from '../../fake-process.js'
+import type { WorkersOptions } from '../../../lib/cluster/index.js'
+import { NO_REPLICA } from '../../../lib/cluster/report.js'
+import type { ShutdownReport } from '../../../lib/cluster/report.js'
+import { outcomeOf } from '../../../lib/cluster/supervisor/stop-outcome.js'
+import { Random } from '../../../lib/core/base/random.js'
+import { QUEUE } from '../../simulation/supervisor/process.js'
+import type { Release } from '../../simulation/supervisor/process.js'
+import { World } from '../../simulation/supervisor/world.js'
 
-const problemIn = ({ supervisor }: ScriptedWorkers) => supervisor.health()[0]?.problem
+const MINUTE_MS = 60_000
 
-test.serial('a slow start names the waiting workers, and a reason that they share', async (t) => {
-  const [absent, behind] = [{ replica: 0, inSync: false }, { inSync: false }]
-  for (const [waitsForReady, first, third, reason, missing] of [
-    [
-      false,
-      absent,
-      absent,
-      ': their program has not called open or join, or that call waits',
-      'its program has not called open or join, or that call waits',
-    ],
-    [false, behind, absent, '', 'its replica is not in sync'],
-    [true, behind, {}, '', 'its replica is not in sync'],
-    [
-      true,
-      {},
-      {},
-      ": --wait-ready requires a call of ready() or process.send('ready')",
-      "it has not called ready() or process.send('ready'), which --wait-ready requires",
-    ],
+async function started(options: Partial<WorkersOptions> = {}, release: Release = 'good') {
+  const world = new World(new Random(1), options)
+  const { supervisor } = world
+  world.link = release
+  await world.finish(supervisor.start())
+  await world.advance(2000)
+  return {
+    world,
+    supervisor,
+    reload: (link: Release, force = false) => {
+      world.link = link
+      return world.finish(supervisor.restart({ force }))
+    },
+    said: () => world.notices.map(({ text }) => text),
+    pids: () => world.processes.map(({ pid }) => pid),
+    first: () => world.processes[0]!,
+    health: () => supervisor.health()[0]!,
+  }
+}
+
+test.serial('a start fails at the third death in a row, and at an abort', async (t) => {
+  await t.throwsAsync(started({}, 'crashes at once'), { message: /died 3 times.*exit code 1/ })
+  const controller = new AbortController()
+  const world = new World(new Random(1), { signal: controller.signal })
+  world.link = 'never joins'
+  const failed = t.throwsAsync(world.supervisor.start(), { message: 'enough' })
+  await world.advance(MINUTE_MS)
+  t.regex(world.notices[0]!.text, /still waits for worker 1, whose program has not called open/)
+  controller.abort(new Error('enough'))
+  await failed
+})
+
+test.serial('a reload names what is wrong with a release, and the old process stays', async (t) => {
+  const { reload, pids } = await started({ readyTimeout: 5000, minUptime: 7000 })
+  for (const [release, message] of [
+    ['cannot be launched', /has died with ENOENT/],
+    ['crashes late', /has died with exit code 1/],
+    ['starts halfway', /5000 ms .* has not called ready\(\)/],
+    ['lacks the port', /ready\(\) without port 8080.* --force/],
+    ['lacks the queue', /ready\(\) without the consumer of \/jobs/],
+    ['opens other data', /has died with exit code 1/],
+    ['hangs at once', /the event loop of worker 1 to answer/],
+    ['loses the queue later', /has lost what it offered .* the consumer of \/jobs/],
   ] as const) {
-    const site = new ScriptedWorkers(t, { workers: 3, readyTimeout: 10_001 }, { waitsForReady })
-    site.program = (child) => child.say([first, { serves: true }, third][child.pid - 1])
-    void site.supervisor.start()
-    t.is(await site.msUntil(() => site.notices.length), 10_000)
-    t.deepEqual(site.notices, [`warning: workers 1, 3 are not ready yet${reason}`])
-    t.deepEqual(site.supervisor.awaited(10_000), [`worker 1 to become ready: ${missing}`])
-    t.deepEqual([site.supervisor.awaited(10_001), problemIn(site)], [[], null])
-    await site.advance(1)
-    t.is(problemIn(site), `it is not ready: ${missing}`)
+    await t.throwsAsync(reload(release), { code: 'WORKER_FAILED', message }, release)
+    t.deepEqual(pids(), [1], release)
   }
 })
 
-test.serial(
-  'a start waits for minUptime unless the worker serves, and leaves nothing',
-  async (t) => {
-    for (const [minUptime, serves, ms] of [
-      [undefined, false, 0],
-      [200, false, 200],
-      [11_000, false, 11_000],
-      [200, true, 0],
-    ] as const) {
-      const { signal } = new AbortController()
-      const site = new ScriptedWorkers(t, { minUptime, signal })
-      site.program = (child) => child.say({ serves })
-      const started = site.supervisor.start()
-      t.is(await site.msOf(started), ms)
-      t.like(await started, [{ replica: 1 }])
-      await site.supervisor.close()
-      t.deepEqual([site.notices, site.timers.size, getEventListeners(signal, 'abort')], [[], 0, []])
-    }
-  },
-)
+test.serial('a hang that begins only after the last handover fails the reload', async (t) => {
+  const { reload } = await started({ workers: 2 })
+  await t.throwsAsync(reload('hangs with the singleton'), { message: /has been blocked/ })
+})
 
-test.serial('a start fails at the third death, at an abort, and at a close', async (t) => {
-  const site = new ScriptedWorkers(t)
-  site.program = (child) => child.say({ inSync: false, exception: 'Oops\nstack' }).exit(7)
-  const started = site.supervisor.start()
-  await site.advance()
-  t.deepEqual(
-    [site.awaited, problemIn(site)],
-    ['worker 1 to restart', 'it has died, and is not ready again yet'],
-  )
-  const message =
-    'worker 1 has died 3 times in a row, the last time with exit code 7; see its output:\nOops\nstack'
-  await t.throwsAsync(site.msOf(started), { code: 'WORKER_FAILED', message })
-  await site.advance(5)
-  t.deepEqual(site.supervisor.health(), [
-    {
-      worker: 1,
-      pid: null,
-      state: 'waiting',
-      release: null,
-      uptimeMs: null,
-      restarts: 3,
-      lastRestart: { cause: 'exit code 7 (Oops)', agoMs: 5 },
-      memoryBytes: null,
-      memoryGrowthBytes: null,
-      eventLoopDelayMs: null,
-      offers: [],
-      problem: 'it was restarted at least 3 times in the last 5 minutes',
-    },
-  ])
-  site.program = undefined
-  const controller = new AbortController()
-  const outcomes = [controller.signal, undefined].map((signal) =>
-    outcomeOf(site.supervisor.restart(signal)),
-  )
-  t.is(site.children.length, 4)
-  controller.abort(new Error('enough'))
-  t.false(site.supervisor.isClosing)
-  await site.supervisor.close()
-  t.deepEqual(
-    outcomes.map((outcome) => outcome()),
-    ['enough', 'the workers were closed before the start or restart had finished'],
-  )
-  t.deepEqual([site.notices, problemIn(site), site.supervisor.isClosing], [[], null, true])
-  await t.throwsAsync(site.supervisor.scale(2), { code: 'WORKER_FAILED' })
+test.serial('force accepts a deliberate change, which later reloads start from', async (t) => {
+  const { reload } = await started()
+  for (const release of ['lacks the port', 'opens other data'] as const) {
+    await reload(release, true)
+    await t.notThrowsAsync(reload(release))
+  }
+})
+
+test.serial('a program without ready() is reloaded only by force, and not halfway', async (t) => {
+  const { reload, pids } = await started({}, 'lacks ready()')
+  await t.throwsAsync(reload('good'), { message: /import \{ ready \} from 'vivarium\/cluster'/ })
+  await t.throwsAsync(reload('starts halfway', true), { message: /lacks the consumer of \/jobs/ })
+  await reload('lacks ready()', true)
+  t.deepEqual(pids(), [3])
+})
+
+test.serial('minUptime follows ready(), also if the old program lacks that call', async (t) => {
+  const { world, supervisor, first } = await started({}, 'lacks ready()')
+  const old = first()
+  const reloaded = supervisor.restart({ force: true })
+  await world.advance(MINUTE_MS, () => world.processes[1]?.offers.names.length === 2)
+  await world.advance(2000)
+  const successor = world.processes[1]!
+  successor.events.onReady(successor.offers)
+  await world.advance(2900)
+  t.false(old.isShuttingDown)
+  await world.finish(reloaded)
+})
+
+test.serial('a reload waits for the workers that a scaling is still starting', async (t) => {
+  const { world, supervisor, reload, pids } = await started()
+  const scaled = supervisor.scale(2)
+  await world.advance(0)
+  await Promise.all([scaled, reload('good')])
+  t.deepEqual(pids(), [3, 4])
+})
+
+test.serial('a reload demands what a restarted process has added meanwhile', async (t) => {
+  const { world, supervisor, first } = await started({ minUptime: 10_000 })
+  const failed = t.throwsAsync(supervisor.restart(), { message: /without port 9090/ })
+  await world.advance(0)
+  world.link = 'offers more'
+  first().exit(1)
+  await world.advance(1000)
+  world.link = 'good'
+  await world.finish(failed)
+})
+
+test.serial('an overtaken reload fails if the later one deploys another release', async (t) => {
+  const { world, supervisor, pids } = await started()
+  const earlier = t.throwsAsync(supervisor.restart(), { message: /switched/ })
+  world.link = 'also good'
+  const later = t.throwsAsync(supervisor.restart(), { message: /switched/ })
+  await world.advance(MINUTE_MS, () => !pids().includes(1))
+  world.link = 'good'
+  await world.finish(Promise.all([earlier, later]))
+})
+
+test.serial('a bad stop fails each pending reload, after all workers are replaced', async (t) => {
+  const { world, supervisor, first, pids } = await started({ workers: 2 })
+  const before = pids()
+  first().requestEnd = Infinity
+  const message = /^all workers are replaced, but process 1 of worker 1 has cut off 1 request/
+  const calls = [supervisor.restart(), supervisor.restart()]
+  await world.finish(Promise.all(calls.map((call) => t.throwsAsync(call, { message }))))
+  t.false(pids().some((pid) => before.includes(pid)))
+})
+
+test.serial('a reload replaces a sick worker first, and the leader last', async (t) => {
+  const { world, reload } = await started({ workers: 4, size: 3 })
+  const { leader, slots } = world.votes
+  const [follower, sick] = slots.filter((each) => each !== leader).map(({ holder }) => holder!)
+  const observer = world.processes.find((each) => world.votes.of(each).length === 0)!
+  const expected = [sick!, observer, follower!, leader!.holder!].map(({ number }) => number)
+  const numbers: number[] = []
+  world.observer = { onLaunch: (number) => numbers.push(number) }
+  sick!.lose(QUEUE)
+  await world.advance(2000)
+  await reload('good')
+  t.deepEqual(numbers, expected)
+})
+
+test.serial('the stale report of a hung leader does not hold up a reload', async (t) => {
+  const { world, reload } = await started({ size: 3, workers: 3, hangTimeout: Infinity })
+  const leader = world.votes.leader!.holder!
+  world.processes.find((each) => each !== leader)!.block(1000, true)
+  await world.advance(500)
+  leader.block(Infinity)
+  await t.throwsAsync(reload('good'), { message: /^all workers are replaced/ })
+})
+
+test.serial('a crash during a drain fails the reload, and a rollback cuts it short', async (t) => {
+  const { world, supervisor, said, first } = await started({ drainTimeout: 30 * MINUTE_MS })
+  first().jobEnd = Infinity
+  const failed = t.throwsAsync(supervisor.restart(), { message: /has died/ })
+  await world.advance(20_000)
+  t.deepEqual(supervisor.awaited(4000), ['process 1 of worker 1 to finish job 1'])
+  world.processes[1]!.exit(1)
+  await world.finish(failed, 1000)
+  await world.advance(3000)
+  await world.finish(supervisor.restart({ drainMs: 0 }), MINUTE_MS)
+  t.deepEqual(said(), ['process 1 of worker 1 has cut off job 1'])
+})
+
+test.serial('a scaling whose new workers fail removes them again', async (t) => {
+  const { world, supervisor } = await started()
+  world.link = 'lacks ready()'
+  const scaled = supervisor.scale(3, { readyMs: 5000 })
+  await t.throwsAsync(world.finish(scaled), { message: /5000 ms for worker 2 to call ready/ })
+  t.like(supervisor.status(), { length: 1, 0: { pid: 1 } })
 })
 
 test.serial('the backoff doubles up to maxRestartDelay, until a process was stable', async (t) => {
-  for (const minUptime of [undefined, 12_000]) {
-    const site = new ScriptedWorkers(t, { maxRestartDelay: 500, minUptime })
-    site.program = (child) => child.say().listen()
-    await site.started()
-    const [ranges, stableMs] = [[] as string[], minUptime ?? 10_000]
-    site.machine.randomBetween = (min, max) => ranges.push(`${min}-${max}`) && 1
-    site.supervisor.onNotice(() => t.fail())()
-    for (const lifeMs of [0, 0, 0, stableMs - 1, stableMs]) {
-      await site.advance(lifeMs)
-      site.child().exit(null, 'SIGSEGV')
-      await site.advance(1)
-    }
-    t.deepEqual(ranges, ['50-100', '100-200', '200-400', '250-500', '50-100'])
-    t.deepEqual(site.notices, [
-      'warning: worker 1 has died 3 times in a row, the last time with SIGSEGV',
-    ])
-    t.is(site.supervisor.health()[0]?.lastRestart?.cause, 'SIGSEGV')
+  const { world, supervisor, said, first } = await started({ maxRestartDelay: 500 })
+  const limits: number[] = []
+  world.randomBetween = (_, max) => (limits.push(max), max)
+  world.link = 'crashes at once'
+  first().exit(1)
+  await world.advance(MINUTE_MS, () => limits.length === 5)
+  world.link = 'good'
+  await world.advance(15_000)
+  first().exit(1)
+  await world.advance(1000)
+  t.deepEqual(limits, [100, 200, 400, 500, 500, 100])
+  t.like(supervisor.status()[0], { failures: 1, death: { code: 1 } })
+  t.regex(said().join(), /^worker 1 has died 3 times in a row[^,]*, the last [^,]*$/)
+})
+
+test.serial('a process whose replica has failed is stopped and restarted', async (t) => {
+  const { world, first, health } = await started()
+  first().says = { failure: 'the disk is full' }
+  await world.advance(5000)
+  t.like(health(), { pid: 2, state: 'ready', lastRestart: { cause: 'the disk is full' } })
+})
+
+test.serial('a worker is sick while it has three restarts within five minutes', async (t) => {
+  const { world, first, health } = await started()
+  const sick: boolean[] = []
+  for (let minute = 0; minute < 5; minute += 1) {
+    if (minute < 3) first().exit(1)
+    await world.advance(MINUTE_MS + 1000)
+    sick.push(health().problem !== null)
   }
-  t.is(realMachine(undefined as never).randomBetween(4, 4), 4)
-  t.is(causeOfDeath(undefined), 'exit code unknown')
+  t.deepEqual(sick, [false, false, true, true, false])
 })
 
-test.serial('restarts are frequent while the last three are within five minutes', (t) => {
-  const history = new RestartHistory()
-  for (const at of [1, 2, 3, 4]) history.add(at, '')
-  t.deepEqual(
-    [4, 300_001, 300_002].map((now) => history.isFrequent(now)),
-    [true, true, false],
-  )
+test.serial('a worker is sick after ten seconds without a leader', async (t) => {
+  const { world, supervisor } = await started({ workers: 2, stallTimeout: Infinity })
+  const leader = world.votes.leader!.holder!
+  const problem = () => supervisor.health().find(({ pid }) => pid !== leader.pid)?.problem
+  leader.block(Infinity, true)
+  await world.advance(9500)
+  t.is(problem(), null)
+  await world.advance(1000)
+  t.is(problem(), 'it has had no leader for 10 s')
 })
 
-test.serial(
-  'status and health show the current process, and each change is one event',
-  async (t) => {
-    const site = new ScriptedWorkers(t)
-    site.program = (child) => child.beat({ residentBytes: 1 }).say().beat({ residentBytes: 10 })
-    await site.started()
-    t.like(site.statuses[0], {
-      state: 'starting',
-      replica: undefined,
-      role: undefined,
-      votes: false,
-      leads: false,
-    })
-    const leader = { role: 'leading', votes: [1], leads: true } as const
-    site.statuses.length = 0
-    site.child().say(leader).say(leader).beat({ residentBytes: 25, delayMs: 7 })
-    t.deepEqual(site.statuses, [
-      {
-        ...leader,
-        number: 1,
-        state: 'ready',
-        pid: 1,
-        replica: 1,
-        votes: true,
-        failures: 0,
-        death: undefined,
-      },
-    ])
-    t.like(site.supervisor.health(), [
-      {
-        pid: 1,
-        release: '/a.js',
-        uptimeMs: 1000,
-        memoryBytes: 25,
-        memoryGrowthBytes: 15,
-        eventLoopDelayMs: 7,
-        problem: null,
-      },
-    ])
-    site.child().say({ excessiveBytes: 1 })
-    t.is(problemIn(site), 'it has exceeded its memory limit')
-    site.child().say({ failure: 'full' }).say({ failure: 'full' })
-    t.deepEqual([problemIn(site), site.child().received], ['full', ['SIGTERM']])
-    await site.advance(100)
-    t.deepEqual([problemIn(site), site.statuses.at(-1)?.death?.error?.message], [null, 'full'])
-    site.child().events.onObjection('wrong data')
-    await site.advance()
-    t.deepEqual(site.statuses.at(-1)?.death, {
-      code: null,
-      signal: 'SIGKILL',
-      error: new Error('wrong data'),
-    })
-  },
-)
+test.serial('a leak shows, and its restart stays on record through reloads', async (t) => {
+  const { world, reload, first, health } = await started({ maxMemory: 2 ** 29 })
+  first().says = { residentBytes: 2 ** 30 }
+  await world.advance(2000)
+  t.like(health(), { pid: 1, memoryGrowthBytes: 2 ** 30 - 2 ** 26 })
+  await world.advance(20_000)
+  await reload('good')
+  const lastRestart = { cause: 'exceeding its memory limit with 1024 MiB' }
+  t.like(health(), { pid: 3, restarts: 1, lastRestart, memoryGrowthBytes: 0, problem: null })
+})
 
-test.serial(
-  'a blocked process causes a warning after ten seconds, and is killed at its limit',
-  async (t) => {
-    const site = await new ScriptedWorkers(t, {}, { hangMs: 12_000 }).started()
-    site.child().listen().beat().isConnected = false
-    await site.advance(15_000)
-    t.deepEqual(site.notices.splice(0), [
-      'note: worker 1 is not ready: it has closed its channel to the primary',
-    ])
-    site.child().isConnected = true
-    // One heartbeat and one check may pass before the block begins.
-    t.is(await site.msUntil(() => site.notices.length), 11_500)
-    t.like(site.supervisor.health(), [
-      {
-        state: 'hung',
-        eventLoopDelayMs: 10_000,
-        problem: 'its event loop has been blocked for 10 s',
-      },
-    ])
-    site.child().beat().kill = () => undefined
-    await site.advance(15_000)
-    site.child().exit(null)
-    const hangs =
-      'warning: worker 1 hangs: the event loop of process 1 has been blocked for 10000 ms'
-    t.deepEqual(site.notices, [
-      hangs,
-      'note: worker 1: process 1 runs again',
-      hangs,
-      'warning: worker 1 is killed: the event loop of process 1 has been blocked for 12000 ms',
-    ])
-    t.is(
-      causeOfDeath(site.statuses.at(-1)?.death),
-      'SIGKILL, because its event loop was blocked for 12000 ms',
-    )
-  },
-)
-
-test.serial(
-  'a suspended voter that blocks the others is killed once, after stallTimeout',
-  async (t) => {
-    for (const stallTimeout of [2000, Infinity]) {
-      const site = await new ScriptedWorkers(t, { workers: 2, stallTimeout }).started()
-      site.machine.stoppedAmong = () => t.fail('all are in sync')
-      await site.advance(500)
-      if (stallTimeout !== Infinity) site.machine.stoppedAmong = (pids) => pids.slice(1)
-      site.child(1).say({ inSync: false })
-      site.child(2).say({ votes: [1] }).kill = () => undefined
-      t.is(await site.msUntil(() => site.stopped.length), stallTimeout + 500)
-      await site.advance(1000)
-      const warning =
-        'warning: worker 2 is replaced: process 2 was stopped, and the other workers had no leader'
-      t.deepEqual(site.notices, stallTimeout === Infinity ? [] : [warning])
-    }
-  },
-)
-
-test.serial('an exit tells what it has cut off, or may have', async (t) => {
-  const [one, jobs] = [
-    { requests: 1, jobs: [] },
-    { requests: 2, jobs: ['a', 'b'] },
+test.serial('each hang causes one warning, and its end a note', async (t) => {
+  const { world, said, first } = await started()
+  for (const ms of [9000, 20_000, 20_000]) {
+    first().block(ms)
+    await world.advance(ms + 1000)
+  }
+  const pair = [
+    'process 1 of worker 1 hangs: its event loop has been blocked for 10000 ms',
+    'process 1 of worker 1 runs again',
   ]
-  const name = 'cutOff: process 2 of worker 2 has'
-  for (const [heartbeat, code, drainMs, ...notices] of [
-    [{}, 0, 0],
-    [{}, 143, 0],
-    [{}, null, 0],
-    [{}, 1, 0, `${name} ended with exit code 1, which may have cut off its work`],
-    [{ running: one }, 0, 0, `${name} ended with exit code 0, which may have cut off 1 request`],
-    [{ cutOff: one }, 1, 0, `${name} cut off 1 request`],
-    [{ cutOff: jobs }, 0, 5, `${name} cut off a, b, 2 requests`],
-    [
-      { cutOff: jobs },
-      0,
-      0,
-      `${name} cut off a, b, 2 requests`,
-      'note: to let the jobs finish in a reload, use --drain-timeout',
-    ],
-  ] as const) {
-    const site = await new ScriptedWorkers(t, { workers: 2 }, { drainMs }).started()
-    site.child().beat(heartbeat).obeys = false
-    void site.supervisor.scale(1)
-    await site.advance()
-    t.is(
-      site.awaited,
-      `process 2 of worker 2 to ${'running' in heartbeat ? 'finish 1 request' : 'exit'}`,
-    )
-    site.child().exit(code, code === null ? 'SIGTERM' : null)
-    t.deepEqual(site.notices, notices)
+  t.deepEqual(said(), [...pair, ...pair])
+})
+
+test.serial('a debugger, a slow reader and a pause of the machine are no hang', async (t) => {
+  const { world, supervisor, pids } = await started({ workers: 3, hangTimeout: 1000 })
+  world.offsetMs += MINUTE_MS
+  t.true(supervisor.health().every(({ problem }) => problem === null))
+  world.processes[0]!.says = { isDebugged: true }
+  world.processes[1]!.isHeldUp = true
+  await world.advance(2000)
+  for (const child of world.processes.slice(0, 2)) child.block(Infinity)
+  await world.advance(5000)
+  t.deepEqual(pids(), [1, 2, 3])
+})
+
+test.serial('stallTimeout begins anew when a suspended worker has continued', async (t) => {
+  const { world, said } = await started({ workers: 2, stallTimeout: 3000 })
+  const leader = world.votes.leader!.holder!
+  for (const ms of [2500, 2500, 4000]) {
+    t.deepEqual(said(), [])
+    leader.block(ms, true)
+    await world.advance(ms + 1000)
   }
+  t.regex(said().join(), /is killed: it was suspended/)
 })
 
-test.serial(
-  'stopTimeout follows the time for jobs, which a later call can only shorten',
-  async (t) => {
-    for (const [laterMs, ms] of [
-      [undefined, 2000],
-      [9000, 2000],
-      [500, 500],
-    ] as const) {
-      const site = await new ScriptedWorkers(
-        t,
-        { workers: 2, stopTimeout: 300 },
-        { drainMs: 4000 },
-      ).started()
-      site.child().beat()
-      const scaled = site.supervisor.scale(1)
-      await site.advance(2000)
-      t.is(site.awaited, 'process 2 of worker 2 to exit, but its event loop is blocked')
-      t.is(await site.msOf(site.supervisor.withDrain(laterMs, () => scaled)), ms + 300)
-      t.deepEqual(site.child().received, ['drain 4000', 'endDrain', 'SIGKILL'])
-      t.regex(
-        site.notices[0]!,
-        /^warning: worker 2 is killed: process 2 has not ended within 300 ms/,
-      )
-    }
-  },
-)
-
-test.serial('the latest pending call sets the time for jobs, which needs a channel', async (t) => {
-  const site = await new ScriptedWorkers(
-    t,
-    { workers: 4, stopTimeout: 0 },
-    { drainMs: 9 },
-  ).started()
-  const { supervisor } = site
-  for (const child of site.children) child.beat().isConnected = child.pid !== 2
-  const ends: (() => void)[] = []
-  for (const ms of [10, 20, 30])
-    void supervisor.withDrain(ms, () => new Promise((end) => ends.push(end)))
-  await supervisor.withDrain(40, async () => undefined)
-  await site.msOf(supervisor.scale(3))
-  for (const end of ends) end()
-  await site.msOf(supervisor.scale(1))
-  t.deepEqual(
-    site.children.map(({ received }) => received[0]),
-    [undefined, 'SIGTERM', 'drain 9', 'drain 30'],
-  )
-  t.regex(
-    site.notices.join(),
-    /note: --drain-timeout has no effect on process 2 of worker 2: it has not started/,
-  )
+test.serial('a process gets all of stopTimeout, and more only while it saves', async (t) => {
+  const { world, supervisor } = await started({ workers: 2, stopTimeout: 3100 })
+  const [deaf, saving] = world.processes
+  deaf!.manner = 'ignores it'
+  saving!.save = { ms: MINUTE_MS, fails: false }
+  await world.advance(249 - (world.now() % 250))
+  const closed = t.throwsAsync(supervisor.close(), { message: /^process 1 [^;]*SIGKILL[^;]*$/ })
+  await world.advance(3099)
+  t.is(deaf!.death, undefined)
+  await world.finish(closed)
+  t.is(saving!.death?.code, 0)
 })
 
-test.serial('at a close, ports stay open for earlier jobs only on demand', async (t) => {
-  for (const [keepPortsOpen, jobs, isOpen] of [
-    [true, [], false],
-    [true, ['job'], true],
-    [undefined, ['job'], false],
-  ] as const) {
-    const site = await new ScriptedWorkers(t, { workers: 3, keepPortsOpen }).started()
-    for (const child of site.children) child.obeys = false
-    const leader = site
-      .child(1)
-      .say({ leads: true })
-      .beat({ running: { requests: 0, jobs: ['own'] } })
-    site.child(2).say({ haveRequestsEnded: true }).beat()
-    void site.supervisor.close()
-    site
-      .child(3)
-      .say()
-      .beat({ running: { requests: 0, jobs } })
-    await site.advance()
-    t.deepEqual(leader.received, [])
-    site.child(3).say({ haveRequestsEnded: true })
-    await site.advance()
-    t.deepEqual(leader.received, [`closing ${isOpen}`])
-    site.supervisor.stopAll()
-    t.deepEqual(
-      [site.stopped, site.child(3).received],
-      [
-        [2, 3, 1],
-        ['closing false', 'SIGTERM'],
-      ],
-    )
-  }
-})
+const IDLE = { requests: 0, jobs: [] }
+const FINAL = { running: IDLE, cutOff: IDLE, restMs: 0, lastSave: undefined, isFinal: true }
+const [JOB, REQUEST] = [
+  { requests: 0, jobs: ['a job'] },
+  { requests: 1, jobs: [] },
+]
+const UNSAVED = 'it has ended without its last backup'
+const CUT_OFF = 'it has cut off 1 request'
+
+const EXITS: Record<string, [number | string, Partial<ShutdownReport>, object]> = {
+  'code 0 is good': [0, {}, {}],
+  'code 143 is good': [143, {}, {}],
+  'SIGTERM is good': ['SIGTERM', { isFinal: false }, {}],
+  'another code is a failure': [1, {}, { failure: 'it has ended with exit code 1' }],
+  'another signal is a failure': ['SIGKILL', {}, { failure: 'it has ended with SIGKILL' }],
+  'a job that is given up is only named': [0, { cutOff: JOB }, { cutOff: 'it has cut off a job' }],
+  'a job that still runs is only named': [0, { running: JOB }, { cutOff: 'it has cut off a job' }],
+  'a lost request is a failure': [0, { cutOff: REQUEST }, { failure: CUT_OFF, cutOff: CUT_OFF }],
+  'a request at a signal is a failure': [
+    'SIGTERM',
+    { running: REQUEST, isFinal: false },
+    { failure: CUT_OFF, cutOff: CUT_OFF },
+  ],
+  'work from before a closed channel may have ended': [
+    0,
+    { running: REQUEST, lastSave: 'running', isFinal: false },
+    {},
+  ],
+  'a failed last backup is a failure': [0, { lastSave: 'failed' }, { failure: UNSAVED }],
+  'an unfinished last backup is a failure': [0, { lastSave: 'running' }, { failure: UNSAVED }],
+  'a skipped last backup is left to others': [0, { lastSave: 'due' }, { unsaved: UNSAVED }],
+}
+
+for (const [name, [end, shutdown, expected]] of Object.entries(EXITS)) {
+  test(`at the end of a stop, ${name}`, (t) => {
+    const death =
+      typeof end === 'number' ? { code: end, signal: null } : { code: null, signal: end }
+    const outcome = outcomeOf('it', death, { ...NO_REPLICA, shutdown: { ...FINAL, ...shutdown } })
+    t.deepEqual(outcome, { failure: undefined, unsaved: undefined, cutOff: undefined, ...expected })
+  })
+}

@@ -1,121 +1,171 @@
-/** Bugs in the supervisor of workers: one for each of its invariants. */
+/** Bugs in the supervisor of workers: at least one for each of its invariants. */
 import type { Bug } from '../bug.js'
 
 export const SUPERVISOR: readonly Bug[] = [
   {
-    name: 'hung-process-accepted',
-    description: 'a reload accepts hung processes',
+    name: 'old-process-kept',
+    description: 'a reload leaves out its last worker',
     edits: [
       [
-        'cluster/supervisor/replacements.js',
-        'Infinity && worker.process.isHung',
-        'Infinity && false',
+        'cluster/supervisor/replacement.js',
+        'while (left.length > 0)',
+        'while (left.length > (this.#pool.workers.length > 1 ? 1 : 0))',
       ],
     ],
-    checks: [{ kind: 'supervisor', invariant: 'replaced', seed: 2 }],
+    checks: [{ kind: 'supervisor', invariant: 'replaced', seed: 1 }],
   },
   {
-    name: 'successor-not-restarted',
-    description: 'a successor is never restarted',
-    edits: [['cluster/supervisor/supervised-worker.js', 'this.overlap = undefined;', '']],
+    name: 'loss-after-ready-ignored',
+    description: 'a new process may lose an offer after its takeover',
+    edits: [
+      [
+        'cluster/supervisor/replacement.js',
+        'announced && successor.lossOf(announced)',
+        'announced && !this.#pool.workers.some((each) => each.process === successor) && successor.lossOf(announced)',
+      ],
+    ],
+    checks: [{ kind: 'supervisor', invariant: 'answers', seed: 1 }],
+  },
+  {
+    name: 'no-last-ping',
+    description: 'a reload does not ask the new processes after the last handover',
+    edits: [
+      ['cluster/supervisor/replacement.js', 'await this.#untilAnswered(() => undefined);', ''],
+    ],
+    checks: [{ kind: 'supervisor', invariant: 'answers', seed: 1 }],
+  },
+  {
+    name: 'overtaken-reload-trusts-link',
+    description: 'an overtaken reload succeeds with the release of the later one',
+    edits: [
+      [
+        'cluster/supervisor/supervisor.js',
+        'if (machine.release() !== release)',
+        'if (!change.overtakenBy && machine.release() !== release)',
+      ],
+    ],
+    checks: [{ kind: 'supervisor', invariant: 'release', seed: 1 }],
+  },
+  {
+    name: 'silent-program-reloaded',
+    description: 'a program without ready() is reloaded without force',
+    edits: [['cluster/supervisor/supervisor.js', 'silent !== undefined &&', 'false &&']],
+    checks: [{ kind: 'supervisor', invariant: 'refusal', seed: 1 }],
+  },
+  {
+    name: 'offers-not-compared',
+    description: 'a successor takes over with fewer offers',
+    edits: [
+      [
+        'cluster/supervisor/replacement.js',
+        'force ? undefined : missingOf',
+        'true ? undefined : missingOf',
+      ],
+    ],
+    checks: [{ kind: 'supervisor', invariant: 'offers', seed: 1 }],
+  },
+  {
+    name: 'no-minimum-uptime',
+    description: 'a successor takes over without its minimum uptime',
+    edits: [['cluster/supervisor/replacement.js', 'await this.#stay(now,', 'void (now,']],
+    checks: [{ kind: 'supervisor', invariant: 'takeover', seed: 1 }],
+  },
+  {
+    name: 'bad-stop-ignored',
+    description: 'a call succeeds although a process has not ended well',
+    edits: [['cluster/supervisor/change.js', 'isOwn && failure !== undefined', 'false']],
+    checks: [{ kind: 'supervisor', invariant: 'stops', seed: 1 }],
+  },
+  {
+    name: 'skipped-backup-ignored',
+    description: 'a close succeeds without the last backup',
+    edits: [['cluster/supervisor/supervisor.js', 'failure ?? unsaved ?? []', 'failure ?? []']],
+    checks: [{ kind: 'supervisor', invariant: 'stops', seed: 1 }],
+  },
+  {
+    name: 'killed-while-saving',
+    description: 'a process is killed during its last backup',
+    edits: [['cluster/supervisor/supervised-process.js', 'isOverdue && !isSaving', 'isOverdue']],
+    checks: [{ kind: 'supervisor', invariant: 'kill', seed: 1 }],
+  },
+  {
+    name: 'own-timeout-ignored',
+    description: 'a longer timeout of the program does not count',
+    edits: [['cluster/supervisor/supervised-process.js', 'report.shutdown?.restMs ?? 0', '0']],
+    checks: [{ kind: 'supervisor', invariant: 'kill', seed: 1 }],
+  },
+  {
+    name: 'hung-process-spared',
+    description: 'a hung process is never killed',
+    edits: [['cluster/supervisor/supervised-process.js', 'blockedMs >= settings.hangMs', 'false']],
+    checks: [{ kind: 'supervisor', invariant: 'kill', seed: 1 }],
+  },
+  {
+    name: 'loss-is-healthy',
+    description: 'a worker that has lost an offer is not sick',
+    edits: [
+      ['cluster/supervisor/health.js', 'return worker.lossOf(process);', 'return undefined;'],
+    ],
+    checks: [{ kind: 'supervisor', invariant: 'health', seed: 1 }],
+  },
+  {
+    name: 'release-stays-sick',
+    description: 'a repaired release stays sick',
+    edits: [['cluster/supervisor/replacement.js', 'worker.recentRestarts = [];', ';']],
+    checks: [{ kind: 'supervisor', invariant: 'health', seed: 1 }],
+  },
+  {
+    name: 'drain-not-awaited',
+    description: 'a reload begins beside a process that is still stopping',
+    edits: [['cluster/supervisor/supervisor.js', 'stopping()[0]?.awaited ??', '']],
     checks: [{ kind: 'supervisor', invariant: 'count', seed: 1 }],
   },
   {
-    name: 'blocked-process-spared',
-    description: 'a blocked process is never killed',
-    edits: [['cluster/supervisor/termination.js', 'this.#child.kill();', '']],
-    checks: [{ kind: 'supervisor', invariant: 'progress', seed: 5 }],
+    name: 'turn-never-ends',
+    description: 'an overtaken reload keeps its turn',
+    edits: [
+      [
+        'cluster/supervisor/supervisor.js',
+        'this.#changes.delete(change);',
+        'if (!change.overtakenBy) this.#changes.delete(change);',
+      ],
+    ],
+    checks: [{ kind: 'supervisor', invariant: 'progress', seed: 1 }],
   },
   {
-    name: 'close-waits-for-jobs',
-    description: 'a close waits for long jobs',
-    edits: [['cluster/supervisor/pool.js', 'this.limitDrains(0);', '']],
-    checks: [{ kind: 'supervisor', invariant: 'close', seed: 13 }],
+    name: 'close-keeps-restarts',
+    description: 'a close does not cancel the restarts',
+    edits: [
+      [
+        'cluster/supervisor/supervisor.js',
+        'for (const worker of pool.workers) worker.retire();',
+        '',
+      ],
+    ],
+    checks: [{ kind: 'supervisor', invariant: 'close', seed: 1 }],
   },
   {
     name: 'takeover-ignores-voters',
     description: 'a takeover ignores the voters',
-    edits: [['cluster/supervisor/replacements.js', 'this.#canSpare(worker, 0) ?', 'true ?']],
-    checks: [{ kind: 'supervisor', invariant: 'majority', seed: 76 }],
-  },
-  {
-    name: 'no-probation',
-    description: 'a successor has no probation',
-    edits: [
-      [
-        'cluster/supervisor/replacements.js',
-        '!successor.hasPassedProbation',
-        "successor.state !== 'ready'",
-      ],
-    ],
-    checks: [{ kind: 'supervisor', invariant: 'takeover', seed: 9 }],
-  },
-  {
-    name: 'port-means-ready',
-    description: 'a port counts as an announcement',
-    edits: [
-      [
-        'cluster/supervisor/offers.js',
-        'this.#listens += 1;',
-        'this.#listens += 1; this.hasAnnounced = true;',
-      ],
-    ],
-    checks: [{ kind: 'supervisor', invariant: 'readiness', seed: 19 }],
-  },
-  {
-    name: 'last-heartbeat-ignored',
-    description: 'the last heartbeat is ignored',
-    edits: [['cluster/supervisor/termination.js', '(heartbeat?.cutOff)', '(undefined)']],
-    checks: [{ kind: 'supervisor', invariant: 'cut-off', seed: 1 }],
+    edits: [['cluster/supervisor/replacement.js', '!process || canSpare', 'true || canSpare']],
+    checks: [{ kind: 'supervisor', invariant: 'majority', seed: 1 }],
   },
   {
     name: 'short-drain',
     description: 'the drain ends too early',
     edits: [
-      ['cluster/supervisor/termination.js', 'machine.after(drainMs,', 'machine.after(drainMs / 2,'],
+      [
+        'cluster/supervisor/replacement.js',
+        'change.stop(predecessor, change.drainMs,',
+        'change.stop(predecessor, change.drainMs / 2,',
+      ],
     ],
     checks: [{ kind: 'supervisor', invariant: 'drain', seed: 1 }],
   },
   {
-    name: 'silence-means-hang',
-    description: 'silence between heartbeats counts',
-    edits: [['cluster/supervisor/supervised-process.js', '- HEARTBEAT_MS,', '+ HEARTBEAT_MS,']],
-    checks: [{ kind: 'supervisor', invariant: 'hang', seed: 2 }],
-  },
-  {
-    name: 'release-stays-sick',
-    description: 'a repaired release stays sick',
-    edits: [['cluster/supervisor/replacements.js', 'history.onReloaded();', ';']],
-    checks: [{ kind: 'supervisor', invariant: 'health', seed: 8 }],
-  },
-  {
-    name: 'ports-kept-unasked',
-    description: 'ports stay open unasked',
-    edits: [['cluster/supervisor/supervisor.js', 'this.#context.settings.keepsPorts', 'true']],
-    checks: [{ kind: 'supervisor', invariant: 'ports', seed: 51 }],
-  },
-  {
-    name: 'closed-port-unnoticed',
-    description: 'a closed port is not noticed',
-    edits: [['cluster/supervisor/health.js', 'pool.conditionOf(worker).fault', 'undefined']],
-    checks: [{ kind: 'supervisor', invariant: 'reachable', seed: 5 }],
-  },
-  {
-    name: 'lost-queue-unnamed',
-    description: 'a reload does not name a lost queue',
-    edits: [['cluster/supervisor/replacements.js', 'of ended())', 'of [])']],
-    checks: [{ kind: 'supervisor', invariant: 'queues', seed: 92 }],
-  },
-  {
-    name: 'no-time-to-load',
-    description: 'a first start has no time to load',
-    edits: [['cluster/supervisor/supervised-process.js', '< readyMs ? Infinity', '< 0 ? Infinity']],
-    checks: [{ kind: 'supervisor', invariant: 'restartable', seed: 132 }],
-  },
-  {
-    name: 'overlap-ignores-memory',
-    description: 'an overlap does not check the memory',
-    edits: [['cluster/supervisor/replacements.js', 'this.overlapWarning()', 'undefined']],
-    checks: [{ kind: 'supervisor', invariant: 'memory', seed: 11 }],
+    name: 'last-report-ignored',
+    description: 'the jobs that still run at the exit are not named',
+    edits: [['cluster/supervisor/stop-outcome.js', 'last?.running.jobs ?? []', '[]']],
+    checks: [{ kind: 'supervisor', invariant: 'cut-off', seed: 1 }],
   },
 ]

@@ -2,234 +2,334 @@
  * Compares what the supervisor does and says with what has really happened to its processes.
  * docs/internals/workers.md explains each invariant.
  */
-import { PORTS } from './process.js'
-import type { SimulatedProcess } from './process.js'
+import type { Offers } from '../../../lib/cluster/offers.js'
+import type { WorkerStatus } from '../../../lib/cluster/worker-status.js'
+import type { SimulatedProcess as Child } from './process.js'
 import type { Observer, Signal, World } from './world.js'
 
 export type Invariant =
   | 'replaced'
+  | 'offers'
+  | 'release'
+  | 'answers'
+  | 'refusal'
+  | 'takeover'
+  | 'stops'
+  | 'kill'
+  | 'health'
   | 'count'
   | 'progress'
   | 'close'
   | 'majority'
-  | 'takeover'
-  | 'readiness'
-  | 'cut-off'
   | 'drain'
-  | 'hang'
-  | 'health'
-  | 'ports'
-  | 'memory'
-  | 'reachable'
-  | 'restartable'
-  | 'queues'
+  | 'cut-off'
 
-/** A hang must be noticed this long after its limit. */
+/** The supervisor may notice something this much after its limit. */
 const NOTICE_MS = 2500
-const HUNG_MS = 10_000
+const SICK_MS = 10_000
+const CRASHES_MS = 300_000
+const SAVE_SILENCE_MS = 30_000
+
+/** A reload or a scaling. */
+export interface Call {
+  /** The number of workers that a scaling asks for. */
+  readonly count?: number
+  readonly force?: boolean
+  readonly drainMs: number | undefined
+  readonly release: string
+  readonly before: readonly Child[]
+  readonly stopped: Child[]
+}
+
+interface Slot {
+  /** What its processes have offered at `ready`. */
+  offers?: Offers | undefined
+  /** A process that is to replace the present one. */
+  successor?: Child | undefined
+  restarts: number[]
+}
+
+/** What is known about a process that was started as a successor. */
+interface Succession {
+  /** `undefined` for the memory limit. */
+  readonly reload: Call | undefined
+  /** What its predecessor offered then. That counts if the program has not called `ready`. */
+  readonly seen: Offers | undefined
+}
 
 export class Invariants implements Observer {
   violation: string | undefined
   /** How often the checks have met their situations. */
   readonly counts: Map<string, number> = new Map()
-  /** No scaling may remove the workers up to this number. */
-  keptWorkers: () => number = () => 0
-  /** The shortest time for jobs that was ever in force. */
-  drainMs: number
-  isClosing = false
+  /** The latest reload, while it runs. */
+  reload: Call | undefined
+  readonly pending: Call[] = []
+  /** The number of workers after the last complete scaling. */
+  workers: number
+  closedAt: number = Infinity
   readonly #world: World
-  /** When each process was told to stop, and whether it was a successor that is given up. */
-  readonly #stops = new Map<
-    SimulatedProcess,
-    { at: number; isSuccessor: boolean; wasConnected: boolean }
-  >()
-  readonly #closing = new Map<SimulatedProcess, number>()
-  /** Nothing shows that a program will listen on a port, until it has done so once. */
-  readonly #openedPorts = new Set<string>()
-  readonly #wasReady = new Set<number | undefined>()
+  readonly #slots: Slot[] = []
+  readonly #successions = new Map<Child, Succession>()
+  readonly #stops = new Map<Child, { at: number; dueAt: number; isReplaced: boolean }>()
+  readonly #surplus = new Map<Child, Signal>()
+  readonly #killed = new Set<Child>()
+  /** When the last replaced process has exited. */
+  #handedOverAt = 0
+  #steps = 0
 
   constructor(world: World) {
     this.#world = world
-    this.drainMs = world.settings.drainMs
-    world.supervisor.onNotice(({ text }) => {
-      const [, pid, ms] = /process (\d+) has been blocked for (\d+)/.exec(text) ?? []
-      const child = world.processes.find((each) => each.pid === Number(pid))
-      if (child === undefined || child.death !== undefined) return
-      this.count('hangs')
-      this.check('hang', this.#blockedMs(child) >= Number(ms), `untrue: ${text}`)
-    })
+    this.workers = world.settings.workers
   }
 
   check(invariant: Invariant, isTrue: boolean, what: string): void {
-    if (!isTrue) this.violation ??= `${invariant}: ${what}, at ${Math.round(this.#world.now())} ms`
+    if (!isTrue) this.violation ??= `${invariant}: ${what}, at ${this.#world.now()} ms`
   }
 
   count(name: string): void {
     this.counts.set(name, (this.counts.get(name) ?? 0) + 1)
   }
 
-  onLaunch(child: SimulatedProcess): void {
-    const { processes, settings, memoryBytes } = this.#world
-    const extra = processes.length - new Set(processes.map(({ number }) => number)).size
-    this.check('count', extra <= Number(settings.overlaps), `${extra} extra processes run`)
-    this.check('close', !this.isClosing, `process ${child.pid} starts after the close`)
-    if (extra > 0 && memoryBytes === 0)
-      this.check('memory', this.#hasSaid('does not fit'), 'an overlap begins without a warning')
+  get hasSilentWorker(): boolean {
+    return this.#slots.slice(0, this.workers).some(({ offers }) => offers === undefined)
   }
 
-  onOrder(child: SimulatedProcess, order: Signal): void {
-    if (order.act === 'closing') return this.#onClosing(child, order.keepsPorts)
-    if (order.act !== 'terminate' && order.act !== 'drain') return
-    const { supervisor, processes, settings } = this.#world
-    const [, second] = supervisor.status().filter(({ number }) => number === child.number)
-    const isSuccessor = second?.pid === child.pid
-    this.check('count', !this.#stops.has(child), `process ${child.pid} gets a second SIGTERM`)
-    const voter = processes.find((each) => this.#stops.has(each) && hasVote(each))
-    this.#stops.set(child, { at: this.#world.now(), isSuccessor, wasConnected: child.isConnected })
-    if (this.isClosing || isSuccessor) return
+  onLaunch(number: number, child: Child | undefined, isRestart: boolean): void {
+    const { processes, supervisor } = this.#world
+    const extra = processes.length - new Set(processes.map((each) => each.number)).size
+    this.check('count', extra <= 1, `${extra} extra processes run`)
+    this.check('close', this.closedAt === Infinity, 'a process starts after the close')
+    const isKnown = supervisor.status().some((it) => it.number === number && (it.pid ?? it.death))
+    if (!isKnown) this.#slots[number - 1] = { restarts: [] }
+    const slot = this.#slots[number - 1]!
+    if (isRestart || !isKnown) return void (child ?? slot.restarts.push(this.#world.now()))
+    if (child === undefined) return
+    slot.successor = child
+    const seen = processes.find((it) => it.number === number && it !== child)?.offers
+    this.#successions.set(child, { reload: this.reload, seen })
+  }
+
+  /** A process that was restarted after a crash may add to the offers, but takes none away. */
+  onReady(child: Child): void {
+    const slot = this.#slots[child.number - 1]!
+    if (slot.successor !== child && covers(child.announced, slot.offers))
+      slot.offers = child.announced
+  }
+
+  /** If the predecessor has crashed, only the listing shows the handover. */
+  onStatus({ number }: WorkerStatus): void {
+    const { successor } = this.#slots[number - 1] ?? {}
+    if (successor === undefined || this.#stops.has(successor)) return
+    const listed = this.#world.supervisor.status().filter((each) => each.number === number)
+    if (listed.length === 1 && listed[0]!.pid === successor.pid) this.#promote(successor)
+  }
+
+  onOrder(child: Child, order: Signal): void {
+    if (order.act === 'SIGKILL') return this.#onKill(child)
+    if (order.act !== 'stop' && order.act !== 'SIGTERM') return
+    const [now, { settings }] = [this.#world.now(), this.#world]
+    const drainMs = order.act === 'stop' ? order.drainMs : undefined
+    const dueAt = now + (drainMs ?? 0) + settings.stopMs
+    const earlier = this.#stops.get(child)
+    if (earlier !== undefined) {
+      const isAsked = now >= this.closedAt || this.pending.at(-1)?.drainMs === drainMs
+      this.check('count', order.act === 'stop', `process ${child.pid} gets a second SIGTERM`)
+      this.check('drain', isAsked, `the drain of process ${child.pid} is shortened unasked`)
+      return void (earlier.dueAt = Math.min(earlier.dueAt, dueAt))
+    }
+    const { successor } = this.#slots[child.number - 1]!
+    const isPlanned = now < this.closedAt && child !== successor
+    const voter = this.#world.processes.find((each) => this.#stops.has(each) && hasVote(each))
+    this.#stops.set(child, { at: now, dueAt, isReplaced: isPlanned && successor !== undefined })
+    if (!isPlanned) return
     this.check('majority', !(voter && hasVote(child)), `voters ${voter?.pid} and ${child.pid} stop`)
-    if (child.number > this.keptWorkers()) return
-    this.#checkMajority(child)
-    const successor = processes.find(({ pid }) => pid === second?.pid)
-    const isOlder = child.startedAt < (successor?.startedAt ?? Infinity)
-    if (settings.overlaps && child.hasAnnounced && isOlder) this.#checkTakeover(child, successor)
+    if (successor === undefined) {
+      const isScaling = this.pending.some(({ count }) => count !== undefined)
+      this.check('takeover', isScaling, `process ${child.pid} stops without a successor`)
+      return void (this.#killed.has(child) || this.#surplus.set(child, order))
+    }
+    const reload = this.#takeOver(child, successor)
+    if (!this.#killed.has(child)) reload?.stopped.push(child)
+    this.#checkDrain(order, reload)
   }
 
-  onExit(child: SimulatedProcess): void {
-    const stop = this.#stops.get(child)
-    if (stop === undefined) return
-    const { pid, job, death, isConnected } = child
-    const said = this.#world.notices.find(
-      ({ kind, text }) => kind === 'cutOff' && text.startsWith(`process ${pid} `),
-    )
-    if (!isConnected)
-      return this.check(
-        'cut-off',
-        stop.wasConnected || said !== undefined,
-        `${pid} ends in silence`,
-      )
-    if (job === undefined) {
-      const wasIdle = death?.code === 0 && child.jobEnd < this.#world.now() - 200
-      return this.check('cut-off', !(wasIdle && said), `untrue: ${said?.text}`)
+  /** A scaling has ended. The next one may have begun, but none of its processes has exited. */
+  onScaled(call: Call, isComplete: boolean): void {
+    if (!isComplete && this.closedAt !== Infinity) return
+    if (isComplete) this.workers = call.count!
+    for (const [child, order] of this.#surplus) {
+      if (this.#world.processes.includes(child)) continue
+      this.#surplus.delete(child)
+      call.stopped.push(child)
+      this.check('takeover', child.number > this.workers, `process ${child.pid} was not surplus`)
+      if (isComplete) this.#checkDrain(order, call)
     }
-    this.count('jobs cut off')
-    const isNamed = said !== undefined && (death?.code !== 0 || said.text.includes(job))
-    this.check('cut-off', isNamed, `${job} is lost in silence`)
-    const isExcused = this.isClosing || stop.isSuccessor || child.blocked || death?.code === 1
-    if (isExcused) return
-    this.check('drain', child.jobEnd > stop.at + this.drainMs, `${job} did not get its time`)
   }
 
-  onReloaded(): void {
-    const { processes, settings } = this.#world
-    const hung = processes.find((each) => this.#blockedMs(each) > HUNG_MS + NOTICE_MS)
-    this.check(
-      'replaced',
-      !(settings.hangMs !== Infinity && hung),
-      `a reload succeeds while ${hung?.pid} hangs`,
-    )
+  #checkDrain(order: Signal, call: Call | undefined): void {
+    if (order.act !== 'stop') return
+    const [{ drainMs }, { settings }] = [order, this.#world]
+    const meantMs = call?.drainMs ?? settings.drainMs ?? (call ? 20_000 : 0)
+    this.check('drain', drainMs === meantMs, `jobs get ${drainMs} ms, not ${meantMs}`)
+    this.check('drain', order.blamesJobs === !call, `only the memory limit counts as a crash`)
   }
 
-  onStep(): void {
-    const { processes, supervisor, settings } = this.#world
-    if (this.isClosing) return
-    this.#checkReachable()
-    if (processes.some(({ pid }) => !this.#wasReady.has(pid))) {
-      for (const { pid, state } of supervisor.status())
-        if (state === 'ready') this.#wasReady.add(pid)
-    }
-    for (const child of processes) {
-      const { pid, death, isConnected } = child
-      if (!isConnected || death !== undefined || !this.#wasReady.has(pid)) continue
-      const ms = this.#blockedMs(child) - NOTICE_MS
-      const isLoading =
-        !child.hasAnnounced && this.#world.now() - child.startedAt < settings.readyMs + NOTICE_MS
-      this.check(
-        'hang',
-        ms < settings.hangMs || isLoading,
-        `process ${pid} hangs, and is not killed`,
-      )
-      if (ms < HUNG_MS || ms > HUNG_MS + 200) continue
-      this.check('hang', this.#hasSaid(`process ${pid} has been blocked`), `no warning of ${pid}`)
-      const health = supervisor.health().find((each) => each.pid === pid)
-      const isShown = health?.state === 'hung' && health.problem !== null
-      this.check('health', isShown, `process ${pid} hangs, and is listed as healthy`)
-    }
+  onExit(child: Child): void {
+    const [slot, stop] = [this.#slots[child.number - 1]!, this.#stops.get(child)]
+    if (slot.successor === child) slot.successor = undefined
+    else if (stop === undefined) slot.restarts.push(this.#world.now())
+    if (stop?.isReplaced === true) this.#handedOverAt = this.#world.now()
+    if (stop === undefined || !child.isConnected || !child.isShuttingDown) return
+    const job = `job ${child.pid}`
+    const said = this.#world.notices.findLast(({ text }) => text.includes(`cut off ${job}`))
+    const isNamed = said?.text.startsWith(`process ${child.pid} `) === true
+    if (child.lost.job) this.count('jobs cut off')
+    // A process that is killed may have finished its job since its last report.
+    const isTrue = isNamed === child.lost.job || (isNamed && this.#killed.has(child))
+    this.check('cut-off', isTrue, isNamed ? `${job} was not cut off` : `${job} is lost in silence`)
   }
 
   /**
-   * `vivarium workers` exits with 0 if the start has ended, and no worker has a problem. By
-   * default, a process that answers at one port may have closed the other on purpose.
+   * Rule 3: a reload has succeeded, or has failed only because of the processes that it stopped.
    */
-  #checkReachable(): void {
-    const { processes, supervisor, settings } = this.#world
-    const answers = (child: SimulatedProcess): boolean =>
-      this.#blockedMs(child) < HUNG_MS + NOTICE_MS
-    const isExcused =
-      !settings.hasStrictPorts && processes.some((each) => each.portCount > 0 && answers(each))
-    const listeners = (port: string) => processes.filter(({ ports }) => ports.includes(port))
-    for (const port of PORTS) {
-      if (listeners(port).length > 0) this.#openedPorts.add(port)
-      else if (processes.some(({ droppedPorts }) => droppedPorts.includes(port)))
-        this.#openedPorts.delete(port)
-      if (isExcused || !this.#openedPorts.has(port) || listeners(port).some(answers)) continue
-      this.count('steps without an answer')
-      // No command can run between the exit of a replaced process and the start of the next.
-      const isShown =
-        supervisor.isStarting ||
-        supervisor.health().some(({ state, problem }) => problem !== null || state === 'stopped')
-      this.check('reachable', isShown, `nobody answers at ${port}, and no worker is sick`)
+  onReloaded({ before, release }: Call): void {
+    const { processes, settings } = this.#world
+    // A scaling that has waited for its turn may have begun already.
+    const all = processes.filter(({ startedAt }) => startedAt < this.#world.now())
+    const since = this.#handedOverAt + settings.uptimeMsMin
+    this.check('replaced', all.length === this.workers, `${all.length} processes run`)
+    for (const child of all) {
+      const { pid, wholeAt, ledAt } = child
+      const hasTakenOver = this.#successions.has(child) && !this.#slots[child.number - 1]!.successor
+      const isNew = hasTakenOver && !before.includes(child)
+      this.check('replaced', isNew, `process ${pid} was not started by the reload`)
+      this.check('release', child.release === release, `${pid} runs the release: ${child.release}`)
+      this.check('answers', Math.min(wholeAt, ledAt) >= since, `${pid} has not worked to the end`)
     }
   }
 
+  onStep(): void {
+    if ((this.#steps += 1) % 5 !== 0) return
+    const [now, { processes, supervisor, settings }] = [this.#world.now(), this.#world]
+    const health = supervisor.health()
+    for (const child of processes.filter(({ death }) => death === undefined)) {
+      const { pid, isConnected } = child
+      const stop = this.#stops.get(child)
+      const isHung = this.#isSilent(child, settings.hangMs + NOTICE_MS, NOTICE_MS)
+      this.check('kill', !isHung, `process ${pid} hangs, and is not killed`)
+      const dueAt = Math.min(stop?.dueAt ?? Infinity, this.closedAt + settings.stopMs)
+      const isOverdue = now > Math.max(dueAt, child.allowedUntil) + NOTICE_MS
+      const isLate = isOverdue && isConnected && child.lastSave !== 'running'
+      this.check(now < this.closedAt ? 'kill' : 'close', !isLate, `process ${pid} is overdue`)
+      if (stop !== undefined) continue
+      const { problem } = health.find((each) => each.pid === pid)!
+      const sickness = this.#sicknessOf(child, problem === null ? NOTICE_MS : -NOTICE_MS)
+      if (problem !== null && sickness !== undefined) this.count(`sick: ${sickness}`)
+      const isTrue = (problem === null) === (sickness === undefined)
+      this.check(
+        'health',
+        isTrue,
+        `process ${pid} has ${sickness ?? 'no fault'}; listed: ${problem}`,
+      )
+    }
+  }
+
+  /** Rule 5. @param slackMs Is added to each limit. */
+  #sicknessOf(child: Child, slackMs: number): string | undefined {
+    const [now, { readyMs }] = [this.#world.now(), this.#world.settings]
+    const { restarts, offers, successor } = this.#slots[child.number - 1]!
+    const { announced, isConnected } = child
+    if (!announced && now - child.startedAt >= readyMs + slackMs) return 'no ready()'
+    if (restarts.filter((at) => now - at < CRASHES_MS - slackMs).length >= 3) return 'crashes'
+    if (this.#isSilent(child, SICK_MS + slackMs, slackMs)) return 'a block'
+    // Without its channel, a process cannot say whether it has a leader.
+    if (!isConnected) return announced || slackMs < 0 ? 'no channel' : undefined
+    if (now - child.leaderlessSince >= SICK_MS + slackMs) return 'no leader'
+    const isLost = announced !== child.actual && child.ranAt - child.wholeAt > slackMs
+    const isShort = child !== successor && !covers(announced, offers)
+    return announced && (isLost || isShort) ? 'a loss' : undefined
+  }
+
+  #isSilent(child: Child, forMs: number, slackMs: number): boolean {
+    const ageMs = this.#world.now() - child.startedAt
+    const isLoading = !child.announced && ageMs < this.#world.settings.readyMs + slackMs
+    return child.isConnected && !isLoading && child.blockedMs >= forMs
+  }
+
+  #onKill(child: Child): void {
+    const [now, { settings, processes }] = [this.#world.now(), this.#world]
+    const { blocked, blockedMs, isConnected } = child
+    const { at = Infinity, dueAt = Infinity } = this.#stops.get(child) ?? {}
+    const isSaving = isConnected && child.lastSave === 'running' && blockedMs < SAVE_SILENCE_MS
+    const endAt = isConnected ? Math.max(dueAt, child.allowedUntil) : at + settings.stopMs
+    const isNeeded = processes.some(
+      (each) => !each.blocked?.isSuspended && each.reported?.inSync !== true,
+    )
+    const reason =
+      (this.#isSilent(child, settings.hangMs, -250) && 'a hang') ||
+      (blocked?.isSuspended && now - blocked.since >= settings.stallMs && isNeeded && 'a stall') ||
+      (now >= endAt && !isSaving && 'a timeout')
+    this.#killed.add(child)
+    this.count(`kills for ${reason}`)
+    this.check('kill', reason !== false, `process ${child.pid} is neither silent nor overdue`)
+  }
+
+  #takeOver(old: Child, child: Child): Call | undefined {
+    const { reload } = this.#successions.get(child)!
+    const since = child.announced ? child.announcedAt : child.startedAt
+    const hasRun = child.wholeAt >= since + this.#world.settings.uptimeMsMin
+    const isWanted = reload ? reload === this.reload : old.says.residentBytes !== undefined
+    this.count(reload ? 'takeovers' : 'takeovers for memory')
+    this.check('takeover', hasRun, `process ${child.pid} takes over without its minimum uptime`)
+    this.check('takeover', isWanted || old.startedAt >= child.startedAt, `${old.pid} stops unasked`)
+    this.check('takeover', !reload || child.release === reload.release, 'another release runs')
+    this.#promote(child)
+    this.#checkMajority(old)
+    return reload
+  }
+
+  #promote(child: Child): void {
+    const { pid, number, announced } = child
+    const [slot, { reload, seen }] = [this.#slots[number - 1]!, this.#successions.get(child)!]
+    const isForced = reload?.force === true
+    const isComplete = covers(announced ?? child.offers, slot.offers ?? seen)
+    this.check('offers', !reload || isForced || !!announced, `${pid} has not called ready()`)
+    this.check('offers', isComplete || (isForced && !!announced), `process ${pid} offers less`)
+    const restarts = reload ? [] : [...slot.restarts, this.#world.now()]
+    this.#slots[number - 1] = { offers: announced, restarts }
+  }
+
   /** The supervisor knows only what was reported, so stale reports excuse it. */
-  #checkMajority(child: SimulatedProcess): void {
+  #checkMajority(child: Child): void {
     const { votes, processes } = this.#world
     const leader = votes.leader?.holder
     if (leader?.reported?.votersInSync === undefined || leader.blocked || leader.death) return
     if (!leader.isConnected) return
-    if (processes.some((each) => `${each.reported?.votes.join() ?? ''}` !== votes.of(each).join()))
+    if (processes.some((each) => (each.reported?.votes.join() ?? '') !== votes.of(each).join()))
       return
     if (votes.slots.every((slot) => !slot.holder || votes.inSync.includes(slot))) return
     this.count('stops beside a lagging voter')
     const left = votes.inSync.filter(({ holder }) => holder !== child).length
     this.check('majority', left > votes.slots.length / 2, `the stop of ${child.pid} leaves ${left}`)
   }
-
-  #checkTakeover({ pid, number }: SimulatedProcess, successor: SimulatedProcess | undefined): void {
-    this.count('takeovers')
-    const { release = 'is missing', hasAnnounced = false } = successor ?? {}
-    const isSound =
-      ['good', 'never announces', 'takes no jobs'].includes(release) ||
-      release.startsWith('warms up')
-    this.check('takeover', isSound, `process ${pid} stops, but its successor ${release}`)
-    if (hasAnnounced) return
-    const isWarned = this.#hasSaid(`worker ${number}: the old process had announced`)
-    const isAllowed = isWarned && !this.#world.settings.waitsForReady
-    this.check('readiness', isAllowed, `process ${pid} gives way to one that is not ready`)
-  }
-
-  #onClosing(child: SimulatedProcess, keepsPorts: boolean): void {
-    if (!this.#world.settings.keepsPorts)
-      return this.check('ports', !keepsPorts, `process ${child.pid} keeps its ports unasked`)
-    const now = this.#world.now()
-    const isEarlier = (each: SimulatedProcess): boolean =>
-      (this.#closing.get(each) ?? now) < now - 1
-    const runsJob = this.#world.processes.some((each) => isEarlier(each) && each.hasReportedJob)
-    this.#closing.set(child, now)
-    if (runsJob) this.count('ports kept open')
-    this.check('ports', keepsPorts || !runsJob, `process ${child.pid} closes its ports too early`)
-  }
-
-  #blockedMs({ blocked }: SimulatedProcess): number {
-    return blocked === undefined ? 0 : this.#world.now() - blocked.since
-  }
-
-  #hasSaid(part: string): boolean {
-    return this.#world.notices.some(({ text }) => text.includes(part))
-  }
 }
 
-function hasVote({ reported }: SimulatedProcess): boolean {
+/** @param isLast True if no other worker stays that could make the last backup. */
+export function hasEndedWell(child: Child, isLast: boolean): boolean {
+  const { death, lost, lastSave, save, manner } = child
+  const isUnsaved = isLast && save !== undefined && manner === 'exits at once'
+  const isClean = death?.code === 0 || death?.signal === 'SIGTERM'
+  return isClean && !lost.request && lastSave === undefined && !isUnsaved
+}
+
+function covers(found: Offers | undefined, owed: Offers | undefined): boolean {
+  const all = ({ names = [], data = [] }: Partial<Offers> = {}): string[] => [
+    ...names,
+    ...data.map(({ place }) => place),
+  ]
+  return found === owed || all(owed).every((each) => all(found).includes(each))
+}
+
+function hasVote({ reported }: Child): boolean {
   return (reported?.votes.length ?? 0) > 0
 }

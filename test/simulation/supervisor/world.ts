@@ -1,37 +1,39 @@
 /** The real supervisor on a simulated machine, under virtual time. */
 import type { Order } from '../../../lib/cluster/messages.js'
 import { checkWorkersOptions } from '../../../lib/cluster/options.js'
-import type { CheckedWorkers, WorkersOptions } from '../../../lib/cluster/options.js'
+import type { Settings, WorkersOptions } from '../../../lib/cluster/options.js'
 import type {
   Cancel,
+  Launch,
   Machine,
   Notice,
   ProcessEvents,
 } from '../../../lib/cluster/supervisor/machine.js'
 import { Supervisor } from '../../../lib/cluster/supervisor/supervisor.js'
+import type { WorkerStatus } from '../../../lib/cluster/worker-status.js'
 import type { Random } from '../../../lib/core/base/random.js'
 import { Scheduler } from '../../../lib/testing/scheduler.js'
 import { SimulatedProcess } from './process.js'
 import type { Release } from './process.js'
 import { Votes } from './votes.js'
 
-const STEP_MS = 100
+const STEP_MS = 200
 
-export type Signal = Order | { act: 'terminate' } | { act: 'kill' }
-export type Flags = Partial<
-  Pick<CheckedWorkers, 'waitsForReady' | 'hasStrictPorts' | 'needsSamePorts' | 'drainMs' | 'hangMs'>
->
+export type Signal = Order | { readonly act: 'SIGTERM' | 'SIGKILL' }
 
 export interface Observer {
-  onLaunch(child: SimulatedProcess): void
+  /** @param child `undefined` if the launch has failed. */
+  onLaunch(number: number, child: SimulatedProcess | undefined, isByTimer: boolean): void
+  onReady(child: SimulatedProcess): void
   onOrder(child: SimulatedProcess, order: Signal): void
   onExit(child: SimulatedProcess): void
+  onStatus(status: WorkerStatus): void
   onStep(): void
 }
 
 export class World implements Machine {
   readonly random: Random
-  readonly settings: CheckedWorkers
+  readonly settings: Settings
   readonly supervisor: Supervisor
   readonly votes: Votes
   readonly notices: Notice[] = []
@@ -39,42 +41,40 @@ export class World implements Machine {
   readonly timers: Set<object> = new Set()
   processes: readonly SimulatedProcess[] = []
   /** What the next process runs. */
-  release: Release = 'good'
-  memoryBytes: number = Infinity
-  observer: Observer | undefined
+  link: Release = 'good'
+  observer: Partial<Observer> = {}
+  print: ((line: string) => void) | undefined
   /** Adding to it is a pause of the whole machine. */
   offsetMs = 0
   readonly #scheduler = new Scheduler()
   #launches = 0
-  #print: ((line: string) => void) | undefined
-  #lastListing = ''
+  #isInTimer = false
 
-  constructor(random: Random, options: Partial<WorkersOptions>, flags: Flags = {}) {
+  constructor(random: Random, options: Partial<WorkersOptions>) {
     this.random = random
-    this.settings = { ...checkWorkersOptions({ exec: '/a.js', size: 1, ...options }), ...flags }
+    this.settings = checkWorkersOptions({ exec: '/a.js', size: 1, workers: 1, ...options })
     this.votes = new Votes(options.size ?? 1)
     this.supervisor = new Supervisor(this, this.settings, (status) =>
-      this.#print?.(`status ${JSON.stringify(status)}`),
+      this.observer.onStatus?.(status),
     )
-    this.supervisor.onNotice((notice) => this.notices.push(notice))
+    this.supervisor.onNotice((notice) => {
+      this.notices.push(notice)
+      this.print?.(notice.text)
+    })
     this.#step()
   }
 
-  /** Prints everything that can be seen from outside the supervisor. */
-  record(print: (line: string) => void): void {
-    this.#print = print
-  }
-
-  /** Like a real clock, it never returns the same time twice. */
   now(): number {
-    return this.#scheduler.now + (this.offsetMs += 1e-7)
+    return this.#scheduler.now + this.offsetMs
   }
 
   after(delayMs: number, run: () => void): Cancel {
     const due = this.#scheduler.after(delayMs, () => {
       this.timers.delete(due)
-      this.#scheduler.isTouched = true
+      this.touch()
+      this.#isInTimer = true
       run()
+      this.#isInTimer = false
     })
     this.timers.add(due)
     return () => {
@@ -96,12 +96,19 @@ export class World implements Machine {
     return this.random.range(min, max)
   }
 
-  launch(number: number, events: ProcessEvents): SimulatedProcess {
-    if (this.release === 'cannot be launched') throw new Error('ENOENT')
-    const child = new SimulatedProcess(++this.#launches, number, this.release, events, this)
+  release(): string {
+    return this.link
+  }
+
+  launch(launch: Launch, events: ProcessEvents): SimulatedProcess {
+    if (this.link === 'cannot be launched') {
+      this.observer.onLaunch?.(launch.number, undefined, this.#isInTimer)
+      throw new Error('ENOENT')
+    }
+    const child = new SimulatedProcess(++this.#launches, launch, events, this)
     this.processes = [...this.processes, child]
-    this.#print?.(`process ${child.pid} starts as worker ${number}`)
-    this.observer?.onLaunch(child)
+    this.print?.(`process ${child.pid} starts as worker ${child.number}: ${child.release}`)
+    this.observer.onLaunch?.(child.number, child, this.#isInTimer)
     return child
   }
 
@@ -109,14 +116,19 @@ export class World implements Machine {
     return this.processes.filter(({ blocked }) => blocked?.isSuspended).map(({ pid }) => pid)
   }
 
-  overlapWarning(residentBytes: readonly number[]): string | undefined {
-    const bytes = residentBytes.reduce((sum, each) => sum + each, Math.max(...residentBytes))
-    return bytes > this.memoryBytes ? 'one more process does not fit' : undefined
+  onReady(child: SimulatedProcess): void {
+    this.print?.(`process ${child.pid} is ready`)
+    this.observer.onReady?.(child)
   }
 
   onOrder(child: SimulatedProcess, order: Signal): void {
-    this.#print?.(`process ${child.pid} gets ${JSON.stringify(order)}`)
-    this.observer?.onOrder(child, order)
+    if (order.act !== 'restarts') this.print?.(`process ${child.pid} gets ${JSON.stringify(order)}`)
+    this.observer.onOrder?.(child, order)
+  }
+
+  /** Must be called with each event for the supervisor, so that its promises go on. */
+  touch(): void {
+    this.#scheduler.isTouched = true
   }
 
   /** Resolves with true as soon as `isDone` returns true, or with false after `ms`. */
@@ -136,25 +148,22 @@ export class World implements Machine {
 
   #step(): void {
     this.#scheduler.after(STEP_MS, () => this.#step())
-    this.#scheduler.isTouched = true
+    this.observer.onStep?.()
     for (const child of this.processes) {
       if (child.death === undefined) continue
       this.processes = this.processes.filter((each) => each !== child)
-      this.#print?.(`process ${child.pid} exits with ${JSON.stringify(child.death)}`)
+      this.print?.(`process ${child.pid} exits with ${child.death.signal ?? child.death.code}`)
+      this.touch()
       child.events.onExit(child.death)
-      this.observer?.onExit(child)
+      this.observer.onExit?.(child)
     }
-    this.votes.step(this.processes, this.now())
-    for (const child of this.processes) child.step(this.votes.reportOf(child))
-    this.observer?.onStep()
-    if (this.#print !== undefined) this.#printListing(this.#print)
-  }
-
-  /** What `vivarium workers` and a waiting command would say, if that has changed. */
-  #printListing(print: (line: string) => void): void {
-    const rows = this.supervisor.health().map(({ pid, state, problem }) => [pid, state, problem])
-    const listing = `lists ${JSON.stringify(rows)}, and waits for ${this.supervisor.awaited(0).join('; ')}`
-    if (listing !== this.#lastListing) print(listing)
-    this.#lastListing = listing
+    const now = this.now()
+    this.votes.step(this.processes, now)
+    // The singleton runs in the oldest process, and moves when that has exited.
+    const holder = this.processes.find(({ announced }) => announced !== undefined)
+    if (holder?.release === 'hangs with the singleton') holder.block(Infinity)
+    // As in the real primary, promises go on between the messages of different processes.
+    for (const child of this.processes)
+      this.#scheduler.after(0, () => child.step(this.votes.reportOf(child), now))
   }
 }
