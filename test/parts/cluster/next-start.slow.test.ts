@@ -127,7 +127,10 @@ test.serial('an empty directory stays empty until the program opens it', async (
 
 test.serial('`workers` and `reload` see a program that is still starting', async (t) => {
   const { current, data, env, port, release, run, releaseJob } = await site(t)
-  const slow = `while (process.env.NODE_APP_INSTANCE === '1' && !existsSync(process.env.RELEASE_JOB)) await delay(20)`
+  const slow = `if (process.env.NODE_APP_INSTANCE === '1') {
+    while (!existsSync(process.env.RELEASE_JOB)) await delay(20)
+    ready()
+  }`
   release('a', service('a').replace('const shared', `${slow}\nconst shared`))
   mkdirSync(data)
   Child.start(
@@ -144,7 +147,7 @@ test.serial('`workers` and `reload` see a program that is still starting', async
   const reload = Child.start(t, COMMAND, ['reload', '--dir', data, '--timeout', '1m'])
   await eventually('the wait', () => reload.stderr.includes('waits for service to start'), HANG_MS)
   releaseJob()
-  t.is((await reload.end()).code, 0)
+  t.is((await reload.end(HANG_MS)).code, 0, reload.stderr)
   t.deepEqual([await request(port), await request(port)], ['b b', 'b b'])
   t.is((await run('workers')).code, 0)
 })

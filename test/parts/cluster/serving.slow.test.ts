@@ -6,7 +6,7 @@ import { connect } from '../../../lib/client/index.js'
 import { startWorkers } from '../../../lib/cluster/index.js'
 import type { Workers, WorkersOptions } from '../../../lib/cluster/index.js'
 import { eventually, freePorts, temporaryDirectory, warningsLike } from '../../support.js'
-import { moduleUrl, writeProgram } from './support.js'
+import { moduleUrl, untilReady, writeProgram } from './support.js'
 
 /** A limit only for tests that hang. */
 const HANG_MS = 240_000
@@ -29,6 +29,7 @@ async function start(
   const workers = await startWorkers({ dir: `${dir}/data`, exec, minUptime: 0, ...options })
   t.teardown(() => workers.close().catch(() => undefined))
   await eventually('the programs run', () => said.length === options.workers, HANG_MS)
+  await untilReady(workers)
   return { workers, said }
 }
 

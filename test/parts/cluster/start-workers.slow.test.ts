@@ -12,7 +12,7 @@ import { join } from '../../../lib/index.js'
 import { Queue } from '../../../lib/recipes/index.js'
 import { CAN_LIMIT_FILE_SIZE, limitFileSize } from '../../file-size-limit.js'
 import { Child, eventually, freePorts, programPath, temporaryDirectory } from '../../support.js'
-import { isRunning, moduleUrl, request, writeProgram } from './support.js'
+import { isRunning, moduleUrl, request, untilReady, writeProgram } from './support.js'
 
 /** A limit only for tests that hang. The machine may be busy with other tests. */
 const HANG_MS = 240_000
@@ -37,6 +37,7 @@ async function start(
     ...options,
   })
   t.teardown(() => workers.close())
+  await untilReady(workers)
   return workers
 }
 

@@ -3,7 +3,8 @@ import { writeFileSync } from 'node:fs'
 import { get } from 'node:http'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { rootPath } from '../../support.js'
+import type { Workers } from '../../../lib/cluster/index.js'
+import { eventually, rootPath } from '../../support.js'
 
 /** Returns the URL of an entry point of the package, for a program outside of the repository. */
 export function moduleUrl(name: string): string {
@@ -23,6 +24,12 @@ export function writeProgram(dir: string, rest: string, resume = false): string 
      announce()`,
   )
   return path
+}
+
+/** With a `minUptime` of 0, a start may end before the program has called `ready`. */
+export function untilReady(workers: Workers): Promise<void> {
+  const areReady = (): boolean => workers.status().every(({ state }) => state === 'ready')
+  return eventually('all workers are ready', areReady, 240_000)
 }
 
 /** Returns the body of the answer from that port, over a new connection. */

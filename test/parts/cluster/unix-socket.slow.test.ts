@@ -42,7 +42,8 @@ for (const [name, deletion] of [
       async function start(): Promise<Child> {
         const args = ['start', 'service.mjs', '--workers', '3', '--min-uptime', '0', '--dir', data]
         const primary = Child.start(t, COMMAND, args, { cwd: current, env })
-        await eventually('the start', async () => (await run('workers')).code === 0, HANG_MS)
+        const areReady = async () => (await run('workers')).stdout.match(/ ready /g)?.length === 3
+        await eventually('the start', areReady, HANG_MS)
         return primary
       }
       release('a', program('a'))
