@@ -13,7 +13,7 @@ import { isRunning } from './support.js'
 const START = '"$NODE" "$COMMAND" start app.cjs --dir data --workers $WORKERS'
 
 /**
- * Runs `script` in bash, and reads none of its output. The program calls `mark` to tell the test
+ * Runs `script` in bash, and leaves its output unread. The program calls `mark` to tell the test
  * how far it is.
  */
 function start(t: ExecutionContext, program: string, script = `exec ${START}`, workers = 1) {
@@ -47,9 +47,10 @@ for (const [name, redirection, streams] of [
       for (let line = 0; line < 40; line += 1) console[${JSON.stringify(streams)}[own]](own.repeat(300_000))
       mark('done' + own)`
     const { child, marked } = start(t, program, `exec ${START} ${redirection}`, 2)
+    const output = text(child.stdout)
     await Promise.all([marked('done0'), marked('done1')])
     child.kill('SIGTERM')
-    const lines = (await text(child.stdout)).split('\n')
+    const lines = (await output).split('\n')
     const counts = ['0', '1']
       .map((own) => own.repeat(300_000))
       .map((whole) => lines.filter((line) => line === whole).length)
