@@ -24,7 +24,7 @@ export const SUPERVISOR: readonly Bug[] = [
         'announced && !this.#pool.workers.some((each) => each.process === successor) && successor.lossOf(announced)',
       ],
     ],
-    checks: [{ kind: 'supervisor', invariant: 'answers', seed: 1 }],
+    checks: [{ kind: 'supervisor', invariant: 'answers', seed: 63 }],
   },
   {
     name: 'no-last-ping',
@@ -32,7 +32,7 @@ export const SUPERVISOR: readonly Bug[] = [
     edits: [
       ['cluster/supervisor/replacement.js', 'await this.#untilAnswered(() => undefined);', ''],
     ],
-    checks: [{ kind: 'supervisor', invariant: 'answers', seed: 1 }],
+    checks: [{ kind: 'supervisor', invariant: 'answers', seed: 2 }],
   },
   {
     name: 'overtaken-reload-trusts-link',
@@ -44,7 +44,7 @@ export const SUPERVISOR: readonly Bug[] = [
         'if (!change.overtakenBy && machine.release() !== release)',
       ],
     ],
-    checks: [{ kind: 'supervisor', invariant: 'release', seed: 1 }],
+    checks: [{ kind: 'supervisor', invariant: 'release', seed: 5 }],
   },
   {
     name: 'silent-program-reloaded',
@@ -62,43 +62,43 @@ export const SUPERVISOR: readonly Bug[] = [
         'true ? undefined : missingOf',
       ],
     ],
-    checks: [{ kind: 'supervisor', invariant: 'offers', seed: 1 }],
+    checks: [{ kind: 'supervisor', invariant: 'offers', seed: 5 }],
   },
   {
     name: 'no-minimum-uptime',
     description: 'a successor takes over without its minimum uptime',
     edits: [['cluster/supervisor/replacement.js', 'await this.#stay(now,', 'void (now,']],
-    checks: [{ kind: 'supervisor', invariant: 'takeover', seed: 1 }],
+    checks: [{ kind: 'supervisor', invariant: 'takeover', seed: 2 }],
   },
   {
     name: 'bad-stop-ignored',
     description: 'a call succeeds although a process has not ended well',
     edits: [['cluster/supervisor/change.js', 'isOwn && failure !== undefined', 'false']],
-    checks: [{ kind: 'supervisor', invariant: 'stops', seed: 1 }],
+    checks: [{ kind: 'supervisor', invariant: 'stops', seed: 4 }],
   },
   {
     name: 'skipped-backup-ignored',
     description: 'a close succeeds without the last backup',
     edits: [['cluster/supervisor/supervisor.js', 'failure ?? unsaved ?? []', 'failure ?? []']],
-    checks: [{ kind: 'supervisor', invariant: 'stops', seed: 1 }],
+    checks: [{ kind: 'supervisor', invariant: 'stops', seed: 197 }],
   },
   {
     name: 'killed-while-saving',
     description: 'a process is killed during its last backup',
     edits: [['cluster/supervisor/supervised-process.js', 'isOverdue && !isSaving', 'isOverdue']],
-    checks: [{ kind: 'supervisor', invariant: 'kill', seed: 1 }],
+    checks: [{ kind: 'supervisor', invariant: 'kill', seed: 3 }],
   },
   {
     name: 'own-timeout-ignored',
     description: 'a longer timeout of the program does not count',
     edits: [['cluster/supervisor/supervised-process.js', 'report.shutdown?.restMs ?? 0', '0']],
-    checks: [{ kind: 'supervisor', invariant: 'kill', seed: 1 }],
+    checks: [{ kind: 'supervisor', invariant: 'kill', seed: 5 }],
   },
   {
     name: 'hung-process-spared',
     description: 'a hung process is never killed',
     edits: [['cluster/supervisor/supervised-process.js', 'blockedMs >= settings.hangMs', 'false']],
-    checks: [{ kind: 'supervisor', invariant: 'kill', seed: 1 }],
+    checks: [{ kind: 'supervisor', invariant: 'kill', seed: 7 }],
   },
   {
     name: 'loss-is-healthy',
@@ -112,13 +112,13 @@ export const SUPERVISOR: readonly Bug[] = [
     name: 'release-stays-sick',
     description: 'a repaired release stays sick',
     edits: [['cluster/supervisor/replacement.js', 'worker.recentRestarts = [];', ';']],
-    checks: [{ kind: 'supervisor', invariant: 'health', seed: 1 }],
+    checks: [{ kind: 'supervisor', invariant: 'health', seed: 11 }],
   },
   {
     name: 'drain-not-awaited',
     description: 'a reload begins beside a process that is still stopping',
     edits: [['cluster/supervisor/supervisor.js', 'stopping()[0]?.awaited ??', '']],
-    checks: [{ kind: 'supervisor', invariant: 'count', seed: 1 }],
+    checks: [{ kind: 'supervisor', invariant: 'count', seed: 6 }],
   },
   {
     name: 'turn-never-ends',
@@ -130,7 +130,7 @@ export const SUPERVISOR: readonly Bug[] = [
         'if (!change.overtakenBy) this.#changes.delete(change);',
       ],
     ],
-    checks: [{ kind: 'supervisor', invariant: 'progress', seed: 1 }],
+    checks: [{ kind: 'supervisor', invariant: 'progress', seed: 7 }],
   },
   {
     name: 'close-keeps-restarts',
@@ -142,13 +142,13 @@ export const SUPERVISOR: readonly Bug[] = [
         '',
       ],
     ],
-    checks: [{ kind: 'supervisor', invariant: 'close', seed: 1 }],
+    checks: [{ kind: 'supervisor', invariant: 'close', seed: 152 }],
   },
   {
     name: 'takeover-ignores-voters',
     description: 'a takeover ignores the voters',
     edits: [['cluster/supervisor/replacement.js', '!process || canSpare', 'true || canSpare']],
-    checks: [{ kind: 'supervisor', invariant: 'majority', seed: 1 }],
+    checks: [{ kind: 'supervisor', invariant: 'majority', seed: 162 }],
   },
   {
     name: 'short-drain',
@@ -166,6 +166,6 @@ export const SUPERVISOR: readonly Bug[] = [
     name: 'last-report-ignored',
     description: 'the jobs that still run at the exit are not named',
     edits: [['cluster/supervisor/stop-outcome.js', 'last?.running.jobs ?? []', '[]']],
-    checks: [{ kind: 'supervisor', invariant: 'cut-off', seed: 1 }],
+    checks: [{ kind: 'supervisor', invariant: 'cut-off', seed: 6 }],
   },
 ]
