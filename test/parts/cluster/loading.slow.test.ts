@@ -8,7 +8,7 @@ import { rootPath, temporaryDirectory } from '../../support.js'
 
 /** A compiler for a language whose programs say `start`. */
 const HOOK = `require.extensions['.ts'] = (module, file) => {
-  const joining = \`require(${JSON.stringify(rootPath('dist/commonjs/index.js'))}).join({ dir: process.env.VIVARIUM_DIR })\`
+  const joining = \`require(${JSON.stringify(rootPath('dist/commonjs/index.js'))}).join({ dir: process.env.VIVARIUM_DIR }).then(() => process.send('ready'))\`
   module._compile(require('node:fs').readFileSync(file, 'utf8').replace('start', joining), file)
 }
 if (require.main === module) require(process.argv[2])`
@@ -25,7 +25,8 @@ for (const [way, optionsOf] of Object.entries(WAYS)) {
     const [hook, exec] = [join(dir, 'hook.cjs'), join(dir, 'service.ts')]
     writeFileSync(hook, HOOK)
     writeFileSync(exec, 'start')
-    await using workers = await startWorkers({ dir: join(dir, 'data'), exec, ...optionsOf(hook) })
+    const options = { dir: join(dir, 'data'), exec, workers: 1, ...optionsOf(hook) }
+    await using workers = await startWorkers(options)
     t.like(workers.status(), [{ state: 'ready', failures: 0 }])
   })
 }

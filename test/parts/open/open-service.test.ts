@@ -199,7 +199,7 @@ test('the default onError names the source, the item and the first frame', (t) =
 })
 
 test('the backoff of failed work doubles up to 30 s, and restarts after a run that long', async (t) => {
-  const { service, clock, jobs, errors } = new Scene()
+  const { service, clock, errors } = new Scene()
   const delays: number[] = []
   let endedAt = clock.now
   const running = inBackground(service, context, async () => {
@@ -210,9 +210,9 @@ test('the backoff of failed work doubles up to 30 s, and restarts after a run th
     throw errorWith('SESSION_CLOSED')
   })
   await clock.advance(125_000)
-  t.deepEqual([delays, errors.length, jobs.unawaitedWork], [[0, 1, 2, 4, 8, 16, 30, 1, 2], 9, 1])
+  t.deepEqual([delays, errors.length], [[0, 1, 2, 4, 8, 16, 30, 1, 2], 9])
   await running[Symbol.asyncDispose]()
-  t.deepEqual([jobs.unawaitedWork, clock.timers.size], [0, 0])
+  t.is(clock.timers.size, 0)
 })
 
 test('the error of a job that must stop is reported, unless it is the abort', async (t) => {

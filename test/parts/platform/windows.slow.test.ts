@@ -123,15 +123,11 @@ test('a link does not dial a silent pipe again until a further connection has en
   t.is(sockets.endpointForLink(path).name, name)
 })
 
-test('a message replaces SIGTERM, and ends a worker that does not listen for it', (t) => {
+test('a process emits its own SIGTERM, and ends if it does not listen for it', (t) => {
   const fake = new FakeProcess(t)
-  const send = (message: unknown) => worker.emit('message', message)
-  const worker: Parameters<typeof processes.terminate>[0] = emitterAs({ send })
-  processes.acceptTermination(worker)
-  for (const message of [null, { vivarium: 'other' }]) send(message)
   process.once('SIGTERM', (signal) => fake.exits.push(`heard ${signal}`))
-  processes.terminate(worker)
-  processes.terminate(worker)
+  processes.terminateSelf()
+  processes.terminateSelf()
   t.deepEqual(fake.exits, ['heard SIGTERM', 'SIGTERM'])
 })
 

@@ -9,9 +9,8 @@ test('a standby job counts as busy only in a drain, and a pipeline delays no wai
   const jobs = new Jobs(new Jobs())
   const seen: string[] = []
   jobs.begin({ name: 'writes', isPipeline: true })
-  t.false(jobs.awaitsWork)
   const ends = [jobs.begin({ name: 'worker', isStandby: true }), jobs.begin({ name: 'lock' })]
-  t.deepEqual([jobs.awaitsWork, jobs.busyNames], [true, ['writes', 'lock']])
+  t.deepEqual(jobs.busyNames, ['writes', 'lock'])
   void jobs.currentEnded().then(() => seen.push('ended'))
   jobs.begin({ name: 'later', onDrain: () => seen.push('drain') })
   for (const owner of [jobs.all, jobs]) owner.drain(Promise.resolve())

@@ -10,10 +10,10 @@ import { Jobs } from '../../../lib/app/session/lifecycle/jobs.js'
 import { SUPERVISION } from '../../../lib/app/session/lifecycle/supervision.js'
 import { addOpenSession } from '../../../lib/app/session/open-sessions.js'
 import { gracefulShutdown } from '../../../lib/app/shutdown/graceful-shutdown.js'
-import { installedShutdown, SHUTDOWN } from '../../../lib/app/shutdown/installed.js'
 import { finishWork, settlesWithin } from '../../../lib/app/shutdown/phases.js'
 import type { Servers, Work } from '../../../lib/app/shutdown/phases.js'
 import { tolerateUncaughtErrors } from '../../../lib/app/shutdown/process-guards.js'
+import { SHUTDOWN } from '../../../lib/app/shutdown/shutdown.js'
 import { setTimeout } from '../../../lib/shell/time/real-time.js'
 import { accept, fakeServer } from './fake-servers.js'
 
@@ -91,7 +91,8 @@ test.serial('a supervisor extends the time of jobs, and learns what is cut off',
     [9000, 0, 1600, 2],
   ] as const) {
     const lost: unknown[] = []
-    replace(t, globalThis, SUPERVISION, { extension: after(5000), cutOff: lost.push.bind(lost) })
+    const supervision = { extension: after(5000), cutOff: lost.push.bind(lost), allow() {} }
+    replace(t, globalThis, SUPERVISION, supervision)
     t.is(await fake.msOf(finish([requestMs, requestMs].map(requestFor), [jobFor(jobMs)])), ms)
     t.deepEqual(lost, [{ requests, jobs: [] }])
   }
@@ -152,7 +153,7 @@ test.serial('invalid arguments of gracefulShutdown are refused by name', (t) => 
     code,
     message: /^the first argument .* not null$/,
   })
-  t.is(installedShutdown(), undefined)
+  t.is(Reflect.get(globalThis, SHUTDOWN), undefined)
   t.is(Symbol.keyFor(SHUTDOWN), 'vivarium.shutdown')
 })
 
@@ -191,10 +192,11 @@ for (const order of [
 const broken = () => Promise.reject({ message: 'a  \n  b\nc', password: 'secret' })
 const late = (ms: number) => [`the cleanup of gracefulShutdown has not finished within ${ms} ms`]
 const failed = ['an error during the shutdown: a b c']
+const cutOff = ['the shutdown cuts off requests that are still running after 5600 ms']
 for (const [what, session, options, ms, warnings] of [
-  ['a job that is cut off', { drain: async () => false }, {}, 0, []],
   ['a failed drain', { drain: broken }, {}, 0, failed],
   ['a failed cleanup', {}, { cleanup: broken }, 0, failed],
+  ['a request that is cut off', {}, { server: () => NEVER }, 5600, cutOff],
   ['a server that fails to close', {}, { server: broken }, 0, failed],
   ['a cleanup beyond the timeout', {}, { cleanup: () => NEVER }, 7000, late(7000)],
   ['a cleanup beyond its minimum time', {}, { cleanup: () => NEVER, timeout: 5 }, 2000, late(2000)],
@@ -234,20 +236,6 @@ test.serial('a session or server that comes late joins the current phase', async
   await fake.advance(100)
   t.is(await register(), 'announced,drained,closed')
 })
-
-for (const keepsPorts of [false, true])
-  test.serial(`an early start with keepsPorts ${keepsPorts} exits after its signal`, async (t) => {
-    const fake = new FakeProcess(t)
-    let isOpen = true
-    const session = sessionWith()
-    const start = gracefulShutdown(session, { server: () => (isOpen = false) })
-    installedShutdown()?.startEarly(keepsPorts ? after(9000) : NEVER, keepsPorts)
-    t.is(await fake.msOf(installedShutdown()!.requestsEnded), 0)
-    t.deepEqual([isOpen, session.jobs.drained !== undefined], [keepsPorts, true])
-    setTimeout(start, 10_000)
-    t.is(await fake.msUntil(() => fake.exits.length), keepsPorts ? 9000 : 10_000)
-    t.false(isOpen)
-  })
 
 test.serial('a shutdown reports broken output, and at most 100 errors', (t) => {
   const fake = new FakeProcess(t)
@@ -315,13 +303,13 @@ test.serial(
   },
 )
 
-test.serial('only the refusal of a drained session is no failure', (t) => {
+test.serial('only the use of a closed session is no failure', (t) => {
   const [fake, failures] = [new FakeProcess(t), [] as unknown[]]
   tolerateUncaughtErrors((error) => failures.push(error))
-  const others = [errorWith(DRAINED.code), errorWith('OTHER', DRAINED.message)]
-  for (const error of [errorWith(DRAINED.code, DRAINED.message), ...others])
+  const other = errorWith('OTHER', DRAINED.message)
+  for (const error of [errorWith(DRAINED.code), errorWith('SESSION_CLOSED'), other])
     fake.emit('uncaughtException', error)
-  t.deepEqual(failures, others)
+  t.deepEqual(failures, [other])
 })
 
 test.serial('a rejection is a failure only where Bun would exit because of it', (t) => {

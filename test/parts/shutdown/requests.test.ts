@@ -38,16 +38,13 @@ test.serial('the option server refuses applications and other values', (t) => {
 test.serial(
   'named servers close with those of the same handler, and by default all do',
   async (t) => {
-    for (const [isNamed, onlyAdded, count] of [
-      [true, true, 1],
-      [true, false, 2],
-      [false, false, 3],
+    for (const [isNamed, count] of [
+      [true, 2],
+      [false, 3],
     ] as const) {
       const handler = (): void => undefined
       const servers = [handler, handler, () => 0].map((each) => fakeServer().on('request', each))
-      const { requests, close } = track(t, isNamed ? [servers[0]!, fakeServer('tcp')] : undefined, {
-        onlyAdded,
-      })
+      const { requests, close } = track(t, isNamed ? [servers[0]!, fakeServer('tcp')] : undefined)
       void close()
       for (const server of [...servers, ...servers]) request(server)
       await requests.destroy()
@@ -237,25 +234,6 @@ test.serial('an HTTP/2 session that begins late gets time for its request', asyn
   t.is(await fake.msOf(requests.idle()), 250)
   requests.delete(server)
   t.is(server.listenerCount('session'), 0)
-})
-
-test.serial('the present requests can be awaited while the ports stay open', async (t) => {
-  for (const [requestMs, sessionMs] of [
-    [10, 20],
-    [20, 10],
-  ] as const) {
-    const [http, http2] = [fakeServer(), fakeServer('http2')]
-    const { fake, requests } = track(t, [http, http2])
-    const [response, session] = [request(http), openSession(http2)]
-    fake.setTimer(() => response.emit('close'), requestMs, false)
-    Object.assign(session, {
-      close: () => fake.setTimer(() => session.destroy(), sessionMs, false),
-    })
-    const ended = requests.currentEnded()
-    request(http)
-    t.is(await fake.msOf(ended), 20)
-    t.deepEqual(http.calls, [])
-  }
 })
 
 test.serial(

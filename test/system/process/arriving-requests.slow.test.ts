@@ -70,40 +70,6 @@ for (const [name, isReused, before, pauseMs, after, answers] of [
   }
 }
 
-test.serial(
-  'with open ports, later requests do not hold up the next group of workers',
-  async (t) => {
-    const server = createServer().unref()
-    const requests = new Requests(server)
-    const ask = async () => {
-      ;(await connectTo(t, server)).write(REQUEST)
-      return (await once(server, 'request'))[1]
-    }
-    const first = await ask()
-    const ended = requests.currentEnded()
-    t.truthy(await Promise.race([ended, ask()]), 'it waits for the first request')
-    first.end()
-    await ended
-    t.is(requests.size, 1)
-    await requests.destroy()
-  },
-)
-
-test.serial('with open ports, an HTTP/2 session ends after its running request', async (t) => {
-  const server = createHttp2Server().unref()
-  const requests = new Requests(server)
-  const socket = await connectTo(t, server)
-  const client = connectHttp2('http://a', { createConnection: () => socket })
-  const received = text(client.request())
-  const [, response] = await once(server, 'request')
-  const ended = requests.currentEnded()
-  response.end('ok')
-  t.timeout(30_000)
-  await ended
-  t.is(await received, 'ok')
-  await requests.destroy()
-})
-
 test.serial('a shutdown answers a request from before its installation', async (t) => {
   const server = createServer(answer)
   const socket = await connectTo(t, server)

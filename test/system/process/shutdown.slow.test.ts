@@ -102,7 +102,7 @@ test.serial('all sessions finish their jobs, and a replaced call is forgotten', 
   t.deepEqual(await stop(child, 'SIGINT'), [0, '1 1', 'closed closed'])
 })
 
-test.serial('a stream is cut off, and does not use up the time of a job', async (t) => {
+test.serial('a stream is cut off with code 1, and leaves a job its time', async (t) => {
   const { child, port } = await start(
     t,
     `await listen(createServer((_, response) => response.write('endless')))
@@ -110,7 +110,7 @@ test.serial('a stream is cut off, and does not use up the time of a job', async 
     await startJob(() => draining().then(() => delay(1300)).then(() => log('job')))`,
   )
   await once(send(t, port), 'data')
-  t.deepEqual(await stop(child), [0, 'job', 'cleanup'])
+  t.deepEqual(await stop(child), [1, 'job', 'cleanup'])
   t.regex(child.stderr, /cuts off requests that are still running after 4800 ms/)
 })
 
@@ -322,18 +322,14 @@ for (const [order, code] of Object.entries(ORDERS)) {
 }
 
 const FAILURES: Record<string, [code: string, warning: RegExp]> = {
-  'a job outlasts the timeout': [
-    'await startJob(() => never); gracefulShutdown(shared, { timeout: 100 })',
-    /still run: /,
-  ],
   'each warning causes another error': [
     `process.on('warning', () => { if (shared.zk.draining) throw new Error('planned') })
     gracefulShutdown(shared, { server: () => process.emitWarning('first') })`,
     /further errors are not reported/,
   ],
   'a rejection is not handled': [
-    "gracefulShutdown(shared, { cleanup: () => (shared.store('s').get('k').then(log), delay(100)) })",
-    /an error during the shutdown: .*closed/,
+    "gracefulShutdown(shared, { cleanup: () => (Promise.reject(new Error('planned')), delay(100)) })",
+    /an error during the shutdown: .*planned/,
   ],
 }
 
@@ -345,6 +341,16 @@ for (const [name, [code, warning]] of Object.entries(FAILURES)) {
     t.regex(child.stderr, warning)
   })
 }
+
+test.serial('a job that is cut off is named, and leaves the exit code 0', async (t) => {
+  const { child } = await start(
+    t,
+    `await startJob(() => never)
+    gracefulShutdown(shared, { timeout: 100, cleanup: () => log(shared.zk.state) })`,
+  )
+  t.deepEqual(await stop(child), [0, 'closed'])
+  t.regex(child.stderr, /still run: .*jobs/)
+})
 
 test.serial('a call that takes work does not reject during the cleanup', async (t) => {
   const { child } = await start(

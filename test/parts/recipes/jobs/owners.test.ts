@@ -78,7 +78,6 @@ test.serial(
       (await warnings()).join('\n'),
       /^the singleton "silent-expired" has ended: .*expired.*$/,
     )
-    t.is(zk.jobs.all.unawaitedWork, 0)
   },
 )
 
