@@ -28,6 +28,8 @@ export class WorkerServers extends Requests {
   readonly #open = new Map<Server, string | undefined>()
   /** Each resolves when a call of `listen` has succeeded or failed. */
   readonly #listens = new Set<Promise<void>>()
+  /** No other worker can take their connections, and a running job may still use them. */
+  readonly #staysOpen = new WeakSet<Server>()
   readonly #onClose: () => void
   #hasSeenListen = false
 
@@ -53,7 +55,9 @@ export class WorkerServers extends Requests {
 
   /** The connections of other protocols than HTTP are awaited, but do not count as requests. */
   override async close(onError: (error: unknown) => void): Promise<void> {
-    const others = [...this.#open.keys()].filter((each) => !isHttp(each) || hasOwnClose(each))
+    const others = [...this.#open.keys()].filter((each) =>
+      isHttp(each) ? hasOwnClose(each) : !this.#staysOpen.has(each),
+    )
     const closed = others.map((server) => {
       this.delete(server)
       return new Promise((resolve) => server.once('close', resolve).close())
@@ -61,8 +65,12 @@ export class WorkerServers extends Requests {
     await Promise.all([super.close(onError), ...closed, this.#closeHidden()])
   }
 
-  /** Some runtimes do not publish their servers. Only a disconnect closes them there. */
+  /**
+   * Other runtimes than Node may not publish their servers. Only a disconnect closes them there,
+   * after which the primary hears nothing of the shutdown.
+   */
   async #closeHidden(): Promise<void> {
+    if (!('bun' in process.versions || 'deno' in process.versions)) return
     const worker = cluster.worker as (typeof cluster.worker & { state?: string }) | undefined
     if (this.#hasSeenListen || worker?.state !== 'listening' || !worker.isConnected()) return
     await new Promise((resolve) => worker.once('disconnect', resolve).disconnect())
@@ -87,6 +95,7 @@ export class WorkerServers extends Requests {
   #onListening(server: Server, { port, exclusive, reusePort }: Listen['options']): void {
     const address = server.address()
     const isShared = !exclusive && !reusePort
+    if (exclusive && !reusePort && !isHttp(server)) this.#staysOpen.add(server)
     const host = typeof address === 'string' ? undefined : address?.address
     this.#open.set(server, isShared ? undefined : portName(port, host))
     if (isShared && typeof address === 'string') protectSocket(address)

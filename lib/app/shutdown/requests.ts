@@ -103,6 +103,15 @@ export class Requests {
   }
 
   /**
+   * Like `size`, without the requests whose clients have gone. A server emits `close` before its
+   * last connection does, and a program may exit there.
+   */
+  get awaitedByClients(): number {
+    const gone = [...this.#responses.keys()].filter((each) => each.readableEnded || each.errored)
+    return this.size - gone.length
+  }
+
+  /**
    * Stops listening, and tells clients not to reuse their connections. Resolves like `idle`. It
    * does not wait for upgraded connections such as WebSockets, which do not end by themselves.
    *

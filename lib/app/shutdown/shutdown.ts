@@ -74,6 +74,7 @@ export class Shutdown {
   readonly #registrations = new Set<Registration>()
   readonly #worker = ownWorker()
   #startedAt: number | undefined
+  #interruptedAt: number | undefined
   #isAccepting = true
   #hasFailed = false
   #isSaving = false
@@ -91,8 +92,11 @@ export class Shutdown {
     })
     process.on('SIGINT', () => {
       log.debug('process %d has received SIGINT', process.pid)
-      const runningMs = performance.now() - (this.#startedAt ?? Infinity)
-      if (runningMs >= REPEATED_SIGINT_MS) process.exit(SIGINT_EXIT_CODE)
+      // A reload may have stopped this worker, and then this is the user's first signal.
+      const firstAt = supervision() === undefined ? this.#startedAt : this.#interruptedAt
+      this.#interruptedAt ??= performance.now()
+      if (performance.now() - (firstAt ?? Infinity) >= REPEATED_SIGINT_MS)
+        process.exit(SIGINT_EXIT_CODE)
       this.start()
     })
     if (this.#worker === undefined) return

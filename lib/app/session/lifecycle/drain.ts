@@ -108,7 +108,7 @@ async function closeAfterJobs(
   const { clock } = session
   const extension = supervision()?.extension
   if (extension !== undefined) await Promise.race([extension, jobs.currentEnded()])
-  supervision()?.allow(timeoutMs)
+  const endAllowance = supervision()?.allow(timeoutMs)
   let stop = (): void => undefined
   await new Promise<void>((resolve) => {
     const onState = (): void => {
@@ -124,6 +124,7 @@ async function closeAfterJobs(
     void finished(session, jobs, hasUnsettled).then(resolve)
   })
   stop()
+  endAllowance?.()
   const { names } = jobs
   supervision()?.cutOff({ requests: 0, jobs: jobs.busyNames })
   if (names.length > 0) {

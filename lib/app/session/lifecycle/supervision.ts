@@ -32,8 +32,12 @@ export interface Supervision {
   readonly extension: Promise<void> | undefined
   /** True if the process is stopped for its memory, so that a job that is cut off has crashed. */
   readonly blamesJobs: boolean
-  /** Tells that a shutdown begins a wait of at most this time, in which it must not be killed. */
-  allow(waitMs: number): void
+  /**
+   * Tells that a shutdown begins a wait of at most this time, in which it must not be killed.
+   *
+   * @returns A function that tells that the wait has ended early.
+   */
+  allow(waitMs: number): () => void
   /** Tells that the last save to an archive has begun. */
   saving(save: Promise<unknown>): void
   /** Tells what a shutdown no longer waits for, which may be nothing. */
