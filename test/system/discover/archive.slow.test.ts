@@ -156,7 +156,8 @@ test.serial('workers without a listener for SIGTERM make the last save', async (
   const program = `
     import { join } from ${JSON.stringify(rootPath('dist/module/index.js'))}
     const zk = await join(${JSON.stringify({ dir, archive })})
-    for (;;) await zk.setData('/', '').catch(() => process.exit(1))`
+    process.send('ready')
+    for (;;) await zk.setData('/', '')`
   writeFileSync(exec, program)
   await (await startWorkers({ exec, execArgv: [], workers: 2, stopTimeout: 60_000 })).close()
   t.true(new Listing(readdirSync(archive)).hasEndedInOrder)

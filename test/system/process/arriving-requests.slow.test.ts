@@ -5,11 +5,7 @@ import { once } from 'node:events'
 import { rmSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { RequestListener } from 'node:http'
-import {
-  connect as connectHttp2,
-  createSecureServer,
-  createServer as createHttp2Server,
-} from 'node:http2'
+import { connect as connectHttp2, createSecureServer } from 'node:http2'
 import { connect } from 'node:net'
 import type { AddressInfo, Server, Socket } from 'node:net'
 import { text } from 'node:stream/consumers'

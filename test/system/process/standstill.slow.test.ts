@@ -123,5 +123,5 @@ test('startWorkers replaces a stopped worker that has the only vote', async (t) 
   })
   const { death } = workers.status()[number - 1]!
   t.is(death?.signal, 'SIGKILL')
-  t.regex(String(death?.error), new RegExp(`process ${pid} was stopped`))
+  t.regex(String(death?.error), /it was suspended/)
 })

@@ -37,6 +37,7 @@ const ROLES: Record<string, () => Promise<void>> = {
       note('done')
     })
     await queue.put('')
+    process.send?.('ready')
   },
   /** Holds each file of the directory for a moment, again and again. */
   async scanner() {
