@@ -211,6 +211,7 @@ export class SupervisedProcess {
     this.#heardAt = this.#ageMs
     this.#allowedUntil = this.#ageMs + (report.shutdown?.restMs ?? 0)
     this.report = report
+    if (this.hasLeader) this.ledAt = machine.now()
     if (report.inSync) this.syncedAt ??= machine.now()
     if ((report.residentBytes ?? 0) > (settings.memoryBytesMax ?? Infinity))
       this.excessiveBytes ??= report.residentBytes

@@ -223,6 +223,9 @@ test.serial('a worker is sick after ten seconds without a leader', async (t) => 
   t.is(problem(), null)
   await world.advance(1000)
   t.is(problem(), 'it has had no leader for 10 s')
+  const { events, reported } = world.processes.find((each) => each !== leader)!
+  for (const inSync of [true, false]) events.onReport({ ...reported!, inSync })
+  t.is(problem(), null, 'a leader counts, however short its time')
 })
 
 test.serial('a leak shows, and its restart stays on record through reloads', async (t) => {
