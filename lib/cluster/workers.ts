@@ -183,7 +183,7 @@ export class Workers {
     const stale = this.#staleVariables()
     if (stale.length > 0 && options.force !== true)
       throw workerFailed(
-        `${stale.join(', ')} has changed in an env file, but the new processes would keep the value from the environment of the running service. Restart the service, or reload with --force to keep that value`,
+        `${stale.join(', ')} ${stale.length === 1 ? 'has' : 'have'} changed in an env file, but the new processes would keep the value from the environment of the running service. Restart the service with the variable set only in the file, or reload with --force to keep that value`,
       )
     await this.#supervisor.restart(options)
     if (stale.length > 0) this.#envFile.accept()

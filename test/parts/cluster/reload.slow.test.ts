@@ -145,7 +145,7 @@ for (const [name, flags, execArgv, env] of [
   test.serial(`with ${name}, a change that would have no effect needs --force, once`, async (t) => {
     const { root, port, start, run } = await releases(t)
     writeFileSync(`${root}/current/.env`, 'A_1=old')
-    await start('current', [...flags], [...execArgv], env)
+    const primary = await start('current', [...flags], [...execArgv], env)
     writeFileSync(`${root}/current/.env`, 'A_1=secret')
     const { code, stderr } = await run('reload')
     t.is(code, 1)
@@ -153,6 +153,9 @@ for (const [name, flags, execArgv, env] of [
     t.notRegex(stderr, /secret|is starting/)
     t.deepEqual([(await run('reload', '--force')).code, await request(port)], [0, '1 old'])
     t.is((await run('reload')).code, 0)
+    await primary.kill('SIGTERM')
+    await start('current', [...flags], [...execArgv])
+    t.is(await request(port), '1 secret')
   })
 
 test.serial('reload, scale and start exit with 1 if their stop has lost a request', async (t) => {

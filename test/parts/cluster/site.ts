@@ -10,8 +10,8 @@ import { request } from './support.js'
 export const HANG_MS = 240_000
 
 /**
- * Answers with its version, the version in its working directory, and a stored count. It runs `rest`
- * when it listens, just before `ready()`.
+ * Answers with its version, the version in its working directory, and a stored count. It runs
+ * `rest` when it listens, just before `ready()`.
  */
 export const service = (version: string, rest = '', dir = ''): string => `
   import { existsSync, readFileSync } from 'node:fs'
