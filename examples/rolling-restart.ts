@@ -34,6 +34,8 @@ async function deploy(): Promise<void> {
     const exec = new URL(import.meta.url)
     const options = { workers: WORKERS, dir, size: SIZE, exec, minUptime: 500 }
     await using workers = await startWorkers(options)
+    // With so short a `minUptime`, `startWorkers` may resolve before a slow process calls `ready`.
+    while (workers.status().some(({ state }) => state !== 'ready')) await delay(PAUSE_MS)
     const tallies = talliesOf(2 * WORKERS)
     console.log(`${WORKERS} processes write, ${SIZE} of them vote; each is replaced`)
     const start = performance.now()
