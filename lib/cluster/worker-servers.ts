@@ -77,7 +77,8 @@ export class WorkerServers extends Requests {
   }
 
   #onListen({ server, options }: Listen): void {
-    this.#hasSeenListen = true
+    // A replica has an exclusive socket of its own, which says nothing about the program's servers.
+    this.#hasSeenListen ||= options.exclusive !== true
     const events = ['listening', errorMonitor, 'close'] as string[]
     const settled = new Promise<void>((resolve) => {
       const onSettled = (): void => {

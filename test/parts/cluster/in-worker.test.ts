@@ -253,15 +253,15 @@ test.serial('only a program with its own listener for SIGTERM ends its process',
 })
 
 test.serial('a worker disconnects only to close servers that its runtime hides', async (t) => {
-  for (const [versions, isPublished, isConnected] of [
-    [{ bun: '1' }, false, false],
-    [{ bun: '1' }, true, true],
-    [{}, false, true],
+  for (const [versions, exclusive, isConnected] of [
+    [{ bun: '1' }, true, false],
+    [{ bun: '1' }, false, true],
+    [{}, true, true],
   ] as const) {
     const fake = await preload(t)
     replace(t, process, 'versions', versions)
     Object.assign(fake.worker, { state: 'listening' })
-    if (isPublished) fake.listen()
+    fake.listen(fakeServer('tcp'), { exclusive })
     fake.emit('SIGTERM')
     await fake.msUntil(() => fake.exits.length)
     t.is(fake.isConnected, isConnected)

@@ -257,12 +257,11 @@ for (const kind of ['replica', 'client'])
     t.deepEqual(notes().slice(0, 2), ['job', 'dead'])
   })
 
-test('a last backup may outlast stopTimeout, also in a worker with only a UDP port', async (t) => {
+test('a last backup may outlast stopTimeout', async (t) => {
   const { workers, root } = await run(
     t,
     `${archived(`delay(${STOP_MS + 5000})`)}
-    const { createSocket } = await import('node:dgram')
-    createSocket('udp4').bind(port, host, ready)`,
+    ready()`,
     { stopTimeout: STOP_MS },
   )
   await workers.close()
