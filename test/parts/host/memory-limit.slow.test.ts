@@ -89,7 +89,8 @@ onLinux(
     t.is(await percentAt(successor), 100)
     await Remote.join(t, { dir }, { internals: { isVisitor: true, isCommand: true } })
     t.is(await percentAt(successor), 100)
-    // The worker and the room for a reload count four copies. The adopted voter puts its database back, and loads a tree of its own from it.
+    // The worker and the room for a reload count four copies. The adopted voter puts its database
+    // back, and loads a tree of its own from it.
     rmSync(joinPath(dir, '1.db'))
     await eventually('a third copy counts', async () => (await percentAt(successor)) === 80)
     // Like the children of a worker, these two have only inherited a name.

@@ -1,6 +1,6 @@
 /**
- * Good and broken reloads of `vivarium start` under requests and writes, in a state that is 70 % full. The exit
- * code is 1 if a request or a write fails, the limit falls, or memory or disk grow.
+ * Good and broken reloads of `vivarium start` under requests and writes, in a state that is 70 %
+ * full. The exit code is 1 if a request or a write fails, the limit falls, or memory or disk grow.
  *
  *   npm run long -- reloads [--reloads 20] [--workers 1] [--memory-mib 512] [--znode-bytes 10000]
  *                           [--unix-socket] [--only-good]

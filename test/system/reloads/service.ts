@@ -1,6 +1,7 @@
 /**
  * A worker that fills the state once, and then replaces logins. It prints a line for each write.
- * Each request also writes. The file `release` says whether it is good, crashes, or is killed before it is ready.
+ * Each request also writes. The file `release` says whether it is good, crashes, or is killed
+ * before it is ready.
  */
 import { readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
