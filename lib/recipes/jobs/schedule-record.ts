@@ -56,10 +56,11 @@ export interface EndedRun extends StartedRun {
 
 type LossReason = 'failed' | 'interrupted' | 'missed'
 
-/** A scheduled time whose runs were all cut off, by a crash, a shutdown or a lost session. */
+/** A time whose runs were all cut off, by a crash, a shutdown or a lost session. */
 interface UnfinishedTime {
   readonly time: number
   readonly attempts: number
+  readonly byHand?: true | undefined
 }
 
 export interface ScheduleRecord {
@@ -111,7 +112,7 @@ export function withEnd(record: ScheduleRecord, run: EndedRun, isCutOff = false)
   const failures = error === undefined ? 0 : (record.failures ?? 0) + 1
   const { time } = run
   const attempts = record.unfinished?.time === time ? record.unfinished.attempts + 1 : 1
-  const unfinished = isCutOff && !run.byHand ? { time, attempts } : undefined
+  const unfinished = isCutOff ? { time, attempts, byHand: run.byHand || undefined } : undefined
   const lastRun = { ...run, error, stack }
   const ended = { ...record, running: undefined, lastRun, unfinished, failures }
   if (error === undefined) return ended
@@ -195,8 +196,9 @@ function parseEndedRun(value: unknown): EndedRun | undefined {
 }
 
 function parseUnfinished(value: unknown): UnfinishedTime | undefined {
-  const { time, attempts } = (value ?? {}) as Fields
-  return typeof time === 'number' && typeof attempts === 'number' ? { time, attempts } : undefined
+  const { time, attempts, byHand } = (value ?? {}) as Fields
+  if (typeof time !== 'number' || typeof attempts !== 'number') return undefined
+  return { time, attempts, byHand: byHand === true || undefined }
 }
 
 function parseLost(value: unknown): ScheduleRecord['lost'] {

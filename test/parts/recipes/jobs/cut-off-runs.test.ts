@@ -96,13 +96,20 @@ test('a time that was cut off is repeated only if the new expression has it', as
   t.deepEqual(runs, [0, 0])
 })
 
-test('neither a run that has timed out nor a manual run is repeated', async (t) => {
-  const { zk, runs, start } = await dueSchedule(t)
+test('a run that has timed out is not repeated', async (t) => {
+  const { runs, start } = await dueSchedule(t)
   await (await start(throwAtAbort, { timeout: 50 })).close()
-  const session = await start(hang)
+  await start(finish)
   t.deepEqual(runs, [0])
+})
+
+test('a manual run that is cut off is repeated with its time, until it has finished', async (t) => {
+  const { zk, runs, start } = await dueSchedule(t)
+  await (await start(finish)).close()
+  const session = await start(hang)
   await requestRun(zk, '/schedules/a')
   await session.close()
-  await start(finish)
-  t.is(runs.length, 2)
+  for (const job of [hang, finish, finish]) await (await start(job)).close()
+  const [, manual] = runs
+  t.deepEqual(runs, [0, manual, manual, manual])
 })
