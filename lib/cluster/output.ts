@@ -22,7 +22,8 @@ const used = new Set<Target>()
 /** Returns the identity of a pipe or a socket; `undefined` for anything else. */
 function pipeOf(fd: number): string | undefined {
   try {
-    const stats = fstatSync(fd)
+    // After a plain `stat` of a pipe, Node's module loader would stop following symbolic links.
+    const stats = fstatSync(fd, { bigint: true })
     return stats.isFIFO() || stats.isSocket() ? `${stats.dev}:${stats.ino}` : undefined
   } catch (error) {
     ignore(error, 'look at a standard stream', 'EBADF')
