@@ -93,14 +93,15 @@ has run for --min-uptime. The offers are the addresses, the background work and 
 process had at that call. The new processes must keep them, and must still answer --min-uptime after
 the last old process has stopped. Otherwise the command names the cause and exits with 1, and the old
 processes that are left go on. It also exits with 1 if an old process has cut off a request, has
-exited with an error, or was killed. Jobs and cron runs that are cut off run again. They are named on
-standard error, and in cutOff with --json.
+exited with an error, or was killed. Jobs and cron runs that are cut off run again, except with missed:
+'skip'. They are named on standard error, and in cutOff with --json.
 
 The command refuses at once if the program has not called ready(), if a variable has changed in an
 env file but the service's environment overrides it, or if the service would run another release
 than that of the working directory or of the link current. --force accepts the first two, and new
-processes that offer less or open other data. A process without ready() then takes over once it has
-everything that the old one has. If the old one had called ready(), that takes --ready-timeout.
+processes that offer less or connect to another server, but never another directory in place of the
+old one. A process without ready() then takes over once it has everything that the old one has. If
+the old one had called ready(), that takes --ready-timeout.
 
 The command needs permission to write to the data directory, even if the workers are clients. If it
 is interrupted, the reload goes on. A later reload takes over from one that is still running.`,

@@ -32,6 +32,8 @@ export interface ServiceState {
 export interface DataGuard {
   /** The data of the process's predecessor, which it must open before any other. */
   readonly former: readonly OpenedData[]
+  /** True if it may connect to another server instead, because the reload is forced. */
+  readonly mayMove?: boolean | undefined
   /** The places that running processes have opened. */
   readonly inUse: readonly string[]
 }

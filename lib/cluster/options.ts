@@ -111,9 +111,9 @@ export interface WorkersOptions {
    */
   readonly minUptime?: number | undefined
   /**
-   * The longest delay in ms before a crashed worker is restarted. The backoff begins at 100 ms and
-   * doubles with each crash in a row, up to this limit. Up to half of each delay is random. Crashes
-   * in a row often come from bad jobs or requests, and a long delay would close the port.
+   * The longest delay in ms before a crashed worker is restarted. With a higher limit, the backoff
+   * begins at 100 ms and doubles with each crash in a row. Up to half of each delay is random.
+   * Crashes in a row often come from bad jobs or requests, and a long delay would close the port.
    *
    * @default 50
    */

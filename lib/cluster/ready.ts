@@ -11,8 +11,9 @@ const readyChannel = channel('vivarium:ready')
  *
  * The call reports what the process offers: the addresses on which it listens, its queue workers,
  * schedules, singletons and shards, and the data that it has opened. A `listen` that is under way
- * is awaited. The process must keep all of that, and a reload demands it of the next process. So
- * start what comes and goes, or has another name in each process, after this call.
+ * is awaited, but not the `bind` of a UDP socket. The process must keep all of that, and a reload
+ * demands it of the next process. So start what comes and goes, or has another name in each
+ * process, after this call.
  */
 export function ready(): void {
   readyChannel.publish(undefined)

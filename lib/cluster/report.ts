@@ -35,6 +35,8 @@ export interface Report {
   readonly delayMs?: number | undefined
   /** True if the inspector is open, so that a breakpoint may block the process. */
   readonly isDebugged?: boolean | undefined
+  /** True once the process has had a replica with an archive and a leader. */
+  readonly hasArchive?: boolean | undefined
   /** Set once a shutdown has begun. */
   readonly shutdown?: ShutdownReport | undefined
 }
@@ -44,6 +46,7 @@ export interface ShutdownReport {
   readonly running: RunningWork
   /** What the shutdown has given up so far. */
   readonly cutOff: RunningWork
+  readonly hasCutOffWrites?: boolean | undefined
   /** The time that the shutdown may still take by its own timeouts. */
   readonly restMs: number
   /** `undefined` if the process has no archive, or has made its last save. */

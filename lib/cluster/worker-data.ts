@@ -96,7 +96,8 @@ export class WorkerData {
 
   #add(data: OpenedData): void {
     if (dataBeyond([data], this.opened).length === 0) return
-    this.#check(data, `it has opened ${data.place}`)
+    if (data.isDirectory || this.#guard.mayMove !== true)
+      this.#check(data, `it has opened ${data.place}`)
     this.opened = [...this.opened, data]
   }
 
@@ -107,8 +108,11 @@ export class WorkerData {
     )
     const [missing] = dataBeyond(former, this.opened).filter(({ place }) => !this.#begun.has(place))
     if (missing === undefined || dataBeyond([data], former).length === 0) return
+    const advice = data.isDirectory
+      ? 'To move to another directory on purpose, restart the service'
+      : 'To move to another server on purpose, reload with --force. That needs a program that calls ready()'
     this.#stop(
-      `${action}, whereas its predecessor had ${missing.place}. Check the directory and the variables that the program gives to open. To add further data, open the former data first. To move to other data on purpose, reload with --force`,
+      `${action}, whereas its predecessor had ${missing.place}. Check the directory and the variables that the program gives to open. To add further data, open the former data first. ${advice}`,
     )
   }
 

@@ -48,8 +48,9 @@ export interface ScaleOptions {
 export interface RestartOptions extends ScaleOptions {
   /**
    * Accepts a deliberate change: a new process may lack addresses, background work or data of the
-   * old one. Also accepts a program that does not call {@link ready}. Such a process takes over
-   * once it has everything that the old one has.
+   * old one, or connect to another server. It never accepts another directory in place of the old
+   * one. Also accepts a program that does not call {@link ready}. Such a process takes over once it
+   * has everything that the old one has.
    *
    * @default false
    */
@@ -152,7 +153,8 @@ export class Workers {
    * one has called {@link ready} with all that the old one offered, and has run for `minUptime`.
    * Both have the same `NODE_APP_INSTANCE`, and both take requests and jobs meanwhile.
    *
-   * A later call takes over from one that is still running, and both end with its result.
+   * A later call takes over from one that is still running, and both end with its result. If only
+   * the later one has `force`, the earlier one rejects.
    *
    * @throws ZooKeeperError `WORKER_FAILED` if the program has not called {@link ready}, or if a new
    *   process lacks something, dies, does not answer, or is not ready within `readyTimeout`. The

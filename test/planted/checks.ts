@@ -67,7 +67,7 @@ async function runSeed(check: SeededCheck): Promise<string | undefined> {
     }
     case 'supervisor': {
       const { simulate } = await import('../simulation/supervisor/simulation.js')
-      return (await simulate(seed, 'strict')).violation
+      return (await simulate(seed)).violation
     }
     case 'recipe': {
       const { PROPERTIES } = await import('../parts/recipes/property/all.js')

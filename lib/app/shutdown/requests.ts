@@ -103,12 +103,13 @@ export class Requests {
   }
 
   /**
-   * Like `size`, without the requests whose clients have gone. A server emits `close` before its
-   * last connection does, and a program may exit there.
+   * The number of requests that an exit would cut off. An open connection to a plain TCP server is
+   * none, nor is a request whose client has gone. A server emits `close` before its last connection
+   * does, and a program may exit there.
    */
-  get awaitedByClients(): number {
+  get unanswered(): number {
     const gone = [...this.#responses.keys()].filter((each) => each.readableEnded || each.errored)
-    return this.size - gone.length
+    return this.size - gone.length - [...this.#closing].filter((each) => !isHttp(each)).length
   }
 
   /**

@@ -30,6 +30,8 @@ export interface Service {
   /** Resolves when all workers have started, or the start has failed. */
   readonly startEnded: Promise<unknown>
   readonly readyMs: number
+  /** Called once the workers have started, and the socket is in its place or has failed. */
+  readonly onServing: () => void
 }
 
 /**
@@ -59,6 +61,7 @@ export async function serveControl(
     }
     // Without a socket, each check makes a new attempt.
     do {
+      if (!supervisor.isStarting && service.dir() === dir) service.onServing()
       const ms = supervisor.isStarting ? START_CHECK_MS : CHECK_MS
       await delay(ms, undefined, { signal }).catch(ignoring('wait for a change', 'ABORT_ERR'))
     } while (!signal.aborted && service.dir() === dir && control?.isMissing() === false)

@@ -1,6 +1,7 @@
 /** `vivarium start`: runs `startWorkers` with the flags as its options, and a control socket. */
 import { existsSync, readdirSync } from 'node:fs'
 import { isAbsolute, parse, relative, resolve } from 'node:path'
+import { Deferred } from '../../app/api/deferred.js'
 import { handledElsewhere, ignore } from '../../app/api/ignored-errors.js'
 import { checkWorkersOptions, HANG_MS_MIN } from '../../cluster/options.js'
 import type { CheckedWorkers, OpenWorkersOptions } from '../../cluster/options.js'
@@ -40,16 +41,15 @@ export async function start(
   const { workers, started } = Workers.begin(settings)
   const dir = (): string | undefined => controlDirectoryOf(workers)
   const startEnded = Promise.allSettled([started])
-  const service = { workers, name, exec, dir, startEnded, readyMs: settings.readyMs }
+  const serving = new Deferred<void>()
+  const onServing = (): void => serving.resolve()
+  const service = { workers, name, exec, dir, startEnded, readyMs: settings.readyMs, onServing }
   const failure = new AbortController()
   const served = serveControl(service, output, AbortSignal.any([signal, failure.signal]))
   // The result of the close is awaited below, also if it interrupts the start.
   signal.addEventListener('abort', () => void workers.close().catch(handledElsewhere))
   try {
     await started
-    note(
-      `started ${realPathOf(exec)} in ${workerCountText(settings.workers)}, with the directory ${dir()}`,
-    )
     workers.on(
       'worker',
       progressListener(() => workers.status(), note),
@@ -57,6 +57,11 @@ export async function start(
     workers.supervisor.onNotice(({ kind, text }) => {
       if (kind === 'note') note(text)
     })
+    // A script may reload as soon as it has read this line.
+    await Promise.race([serving.promise, served])
+    note(
+      `started ${realPathOf(exec)} in ${workerCountText(settings.workers)}, with the directory ${dir()}`,
+    )
   } catch (error) {
     failure.abort()
     if (!signal.aborted) throw error

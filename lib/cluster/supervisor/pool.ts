@@ -68,7 +68,7 @@ export class Pool {
   grow(count: number): void {
     while (this.workers.length < count && !this.isClosing) {
       const owner: Owner = {
-        launchOf: (number, former) => this.#launchOf(number, former),
+        launchOf: (number, former, mayMove) => this.#launchOf(number, former, mayMove),
         onChange: (status) => this.#onChange(worker, status),
         onRestart: () => this.#onRestart(),
       }
@@ -117,11 +117,11 @@ export class Pool {
     this.#checks.set(check, { awaited, since: this.#context.machine.now() })
   }
 
-  #launchOf(number: number, former: readonly OpenedData[]): Launch {
+  #launchOf(number: number, former: readonly OpenedData[], mayMove: boolean): Launch {
     const places = this.processes.flatMap(({ child }) => child.offers.data.map((one) => one.place))
     // The first workers do not know of each other's data, which they may be creating together.
     const inUse = former.map(({ place }) => place).filter((place) => places.includes(place))
-    return { number, guard: { former, inUse }, restarts: this.#restarts }
+    return { number, guard: { former, inUse, mayMove }, restarts: this.#restarts }
   }
 
   #onRestart(): void {

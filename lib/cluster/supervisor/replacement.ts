@@ -71,6 +71,12 @@ export class Replacement {
       await change.stop(successor, 0)
       throw error
     }
+    const dropped = missingOf(
+      worker.offers ?? expected,
+      successor.announced ?? successor.child.offers,
+    )
+    if (dropped)
+      this.#context.notify('warning', `worker ${worker.number} no longer offers ${dropped}`)
     const predecessor = worker.handOver()
     if (cause === undefined) worker.recentRestarts = []
     else worker.recordRestart(cause)
@@ -100,7 +106,8 @@ export class Replacement {
 
   #startSuccessor(worker: SupervisedWorker): SupervisedProcess {
     try {
-      const successor = worker.startSuccessor(this.#change.force ? [] : worker.data)
+      // Without `ready`, the flag is needed for every reload, and so says nothing about the data.
+      const successor = worker.startSuccessor(this.#change.force && worker.offers !== undefined)
       this.#successors.push(successor)
       return successor
     } catch (error) {
@@ -139,12 +146,12 @@ export class Replacement {
       const loss = successor.report.inSync
         ? successor.lossOf(offers ?? expected)
         : 'it is not in sync'
-      return loss && `${awaited}, and ${loss}`
+      return loss && `${awaited}, and ${loss}. Only a release that calls ready() can offer less`
     }
     const missing = force ? undefined : missingOf(offers ?? expected, successor.announced)
     if (missing === undefined) return undefined
     throw workerFailed(
-      `the new process of worker ${number} has called ready() without ${missing}, which the old one offered. If that is on purpose, reload with --force`,
+      `the new process of worker ${number} has called ready() without ${missing}, which the old one offered. If that is on purpose, reload with --force. Start what comes and goes only after ready()`,
     )
   }
 

@@ -34,6 +34,7 @@ export function outcomeOf(name: string, death: Death, { shutdown }: Report): Sto
   const unsaved = `${name} has ended without its last backup`
   const failures = [
     cutOff.requests > 0 && `${name} has cut off ${describeWork({ ...cutOff, jobs: [] })}`,
+    shutdown?.hasCutOffWrites === true && `${name} has cut off writes`,
     isUnsaved && unsaved,
     !isClean && `${name} has ended with ${causeOfDeath(death)}`,
   ]

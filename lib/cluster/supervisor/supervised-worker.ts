@@ -24,7 +24,7 @@ const STABLE_MS = 10_000
 
 /** What a worker needs of its pool. */
 export interface Owner {
-  launchOf(number: number, former: readonly OpenedData[]): Launch
+  launchOf(number: number, former: readonly OpenedData[], mayMove: boolean): Launch
   /** @param status That of a process that has just exited, if it is no longer listed. */
   onChange(status?: WorkerStatus): void
   onRestart(): void
@@ -40,6 +40,8 @@ export class SupervisedWorker {
   offers: Offers | undefined
   /** The data that a new process must open first. */
   data: readonly OpenedData[]
+  /** True if its latest process that had a leader has had an archive. */
+  hadArchive = false
   /** The number of deaths in a row. */
   failures = 0
   /** Its unplanned restarts. A reload is none. */
@@ -111,7 +113,7 @@ export class SupervisedWorker {
     assert(this.process === undefined && !this.#isRetired, 'a worker must have only one process')
     this.#cancelRetry = undefined
     try {
-      this.process = this.#launch(this.data)
+      this.process = this.#launch(false)
     } catch (error) {
       const death = { code: null, signal: null, error: error as Error }
       this.#onDeath(death, causeOfDeath(death))
@@ -122,12 +124,12 @@ export class SupervisedWorker {
   /**
    * Starts a process that is to replace the present one. It is not restarted before `handOver`.
    *
-   * @param former The data that it must open first.
+   * @param mayMove True if it may connect to another server than the present one.
    * @throws If the process cannot be started.
    */
-  startSuccessor(former: readonly OpenedData[]): SupervisedProcess {
+  startSuccessor(mayMove: boolean): SupervisedProcess {
     assert(this.other === undefined, 'a worker must have at most two processes')
-    const successor = (this.other = this.#launch(former))
+    const successor = (this.other = this.#launch(mayMove))
     this.#owner.onChange()
     return successor
   }
@@ -167,14 +169,15 @@ export class SupervisedWorker {
     return this.whyNotReady(process) === undefined ? 'ready' : 'starting'
   }
 
-  #launch(former: readonly OpenedData[]): SupervisedProcess {
-    const launch = this.#owner.launchOf(this.number, former)
+  #launch(mayMove: boolean): SupervisedProcess {
+    const launch = this.#owner.launchOf(this.number, this.data, mayMove)
     const process = new SupervisedProcess(launch, this.#context, () => this.#onChange(process))
     return process
   }
 
   /** A restarted process may add to the worker's offers. Only a reload can take from them. */
-  #adopt({ announced, child }: SupervisedProcess): void {
+  #adopt({ announced, child, report }: SupervisedProcess): void {
+    if (report.inSync) this.hadArchive = report.hasArchive === true
     const isNew = announced !== undefined && announced !== this.offers
     if (isNew && (!this.offers || !missingOf(this.offers, announced))) this.offers = announced
     // Without `ready`, nothing says how much of its data a program needs from the start.

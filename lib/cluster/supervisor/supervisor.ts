@@ -6,7 +6,8 @@ import { throwIfAborted } from '../../app/api/abort.js'
 import { handledElsewhere } from '../../app/api/ignored-errors.js'
 import { assert } from '../../core/base/assert.js'
 import { codeOf, reasonOf } from '../../core/base/kind.js'
-import type { OpenedData } from '../offers.js'
+import { missingOf } from '../offers.js'
+import type { Offers, OpenedData } from '../offers.js'
 import type { Settings } from '../options.js'
 import type { WorkerStatus } from '../worker-status.js'
 import { Change, FailedStops } from './change.js'
@@ -107,9 +108,12 @@ export class Supervisor {
     const { machine } = this.#context
     throwIfAborted(options.signal)
     const silent = this.#pool.workers.find((each) => !each.offers && !this.#added.includes(each))
+    const waitAdvice = silent?.process?.isLoading
+      ? 'If it is still starting, try again later. '
+      : ''
     if (silent !== undefined && options.force !== true)
       throw workerFailed(
-        `worker ${silent.number} has not called ready(), so nothing tells whether a new process works. ${READY_ADVICE}. Then reload once with --force, which also accepts a program without that call`,
+        `worker ${silent.number} has not called ready(), so nothing tells whether a new process works. ${waitAdvice}${READY_ADVICE}. Then reload once with --force, which also accepts a program without that call`,
       )
     const release = machine.release()
     const change = new Change(options, this.#pool, this.#context)
@@ -128,7 +132,7 @@ export class Supervisor {
         change.checkStops('all workers are replaced')
       })
     if (this.#replacing !== undefined && this.#changes.has(this.#replacing))
-      this.#replacing.overtakenBy = forOvertaken(done)
+      this.#replacing.overtakenBy = forOvertaken(done, change.force && !this.#replacing.force)
     this.#replacing = change
     this.#pool.check()
     await done
@@ -138,6 +142,14 @@ export class Supervisor {
     const change = new Change(options, this.#pool, this.#context)
     await this.#inTurn(change, options, async () => {
       await this.#grow(count, change)
+      const offersOf = (workers: readonly SupervisedWorker[]): Offers => ({
+        names: [...new Set(workers.flatMap(({ offers }) => offers?.names ?? []))],
+        data: [],
+      })
+      const { workers } = this.#pool
+      const dropped = missingOf(offersOf(workers.slice(count)), offersOf(workers.slice(0, count)))
+      if (dropped)
+        this.#context.notify('warning', `none of the remaining workers offers ${dropped}`)
       await this.#shrink(count, change, change.drainMs)
     })
     change.checkStops(`the number of workers is ${count}`)
@@ -151,13 +163,17 @@ export class Supervisor {
   async close(): Promise<void> {
     const pool = this.#pool
     pool.isClosing = true
-    const stops = pool.processes.map((process) => process.stop(0))
+    const { processes } = pool
+    const stops = processes.map((process) => process.stop(0))
     for (const worker of pool.workers) worker.retire()
     pool.check()
     const outcomes = await Promise.all(stops)
     this.#cancelChecks()
     assert(pool.processes.length === 0, 'no process may outlive the close')
     const failures = outcomes.flatMap(({ failure, unsaved }) => failure ?? unsaved ?? [])
+    const hadArchive = pool.workers.some((worker) => worker.hadArchive)
+    if (hadArchive && !processes.some(({ report }) => report.hasArchive))
+      failures.push('there is no last backup, because no worker was running with its archive')
     if (failures.length > 0) throw workerFailed(failures.join('; '))
   }
 
@@ -277,12 +293,18 @@ export class Supervisor {
   }
 }
 
-/** The caller of an overtaken reload has nothing to do with the signal of the later one. */
-function forOvertaken(later: Promise<void>): Promise<void> {
-  const outcome = later.catch((error: unknown) => {
-    if (codeOf(error) === 'WORKER_FAILED') throw error
-    throw workerFailed(`a later reload has taken over, and has ended: ${reasonOf(error)}`)
-  })
+/**
+ * The caller of an overtaken reload has nothing to do with the signal of the later one.
+ *
+ * @param acceptsMore True if only the later one is forced, so that its success proves too little.
+ */
+function forOvertaken(later: Promise<void>, acceptsMore: boolean): Promise<void> {
+  const outcome = acceptsMore
+    ? Promise.reject(workerFailed('a later reload with --force has taken over'))
+    : later.catch((error: unknown) => {
+        if (codeOf(error) === 'WORKER_FAILED') throw error
+        throw workerFailed(`a later reload has taken over, and has ended: ${reasonOf(error)}`)
+      })
   // The overtaken change may be a replacement for memory, or may just have ended.
   outcome.catch(handledElsewhere)
   return outcome

@@ -15,8 +15,8 @@ const REFUSED = { code: 'FOREIGN_CLUSTER' }
 const directory = (place: string): OpenedData => ({ place, id: 'x', isDirectory: true })
 const server = (place: string, id?: string): OpenedData => ({ place, id, isDirectory: false })
 
-function after(former: OpenedData[], inUse: string[] = []) {
-  const data = new WorkerData({ former, inUse }, (error) => {
+function after(former: OpenedData[], inUse: string[] = [], mayMove = false) {
+  const data = new WorkerData({ former, inUse, mayMove }, (error) => {
     throw error
   })
   const connect = (opened: OpenedData) => data.connected({ session: emitterAs(), data: opened })
@@ -35,6 +35,12 @@ for (const [name, former, opened, isRefused] of [
     if (isRefused) t.throws(connect, { ...REFUSED, message: /opened b:1, whereas .* had a:1/ })
     else t.notThrows(connect)
   })
+
+test('a forced reload may move to another server, but never to another directory', (t) => {
+  const forced = () => after([server('a:1', 'x')], [], true)
+  t.notThrows(() => forced().connect(server('b:1', 'y')))
+  t.throws(() => forced().data.beforeJoin(temporaryDirectory(t), true), REFUSED)
+})
 
 test('a new directory may follow all former data, which may come in any order', (t) => {
   const root = realPathOf(temporaryDirectory(t))

@@ -9,49 +9,52 @@ import { COMMAND } from '../cli/support.js'
 import { HANG_MS, service, site } from './site.js'
 import { request } from './support.js'
 
-test.serial('a reload refuses empty data, and moves to other data only with --force', async (t) => {
-  const { root, current, data, port, release, start, run } = await site(t)
-  const serve = async (name: string) => {
-    const clientPort = await freePorts(1)
-    const server = Child.start(t, COMMAND, [
-      'serve',
-      '--dir',
-      `${root}/${name}`,
-      '--client-port',
-      String(clientPort),
-    ])
-    await eventually(
-      'the server',
-      () => (server.lines.join() + server.stderr).includes(String(clientPort)),
-      HANG_MS,
+test.serial(
+  'a reload refuses empty data, and moves to another server only with --force',
+  async (t) => {
+    const { root, current, data, port, release, start, run } = await site(t)
+    const serve = async (name: string) => {
+      const clientPort = await freePorts(1)
+      const server = Child.start(t, COMMAND, [
+        'serve',
+        '--dir',
+        `${root}/${name}`,
+        '--client-port',
+        String(clientPort),
+      ])
+      await eventually(
+        'the server',
+        () => (server.lines.join() + server.stderr).includes(String(clientPort)),
+        HANG_MS,
+      )
+      return clientPort
+    }
+    const [one, two] = await Promise.all([serve('one'), serve('two')])
+    const reloadWith = (text: string, ...flags: string[]) => (
+      writeFileSync(`${current}/.env`, text),
+      run('reload', ...flags)
     )
-    return clientPort
-  }
-  const [one, two] = await Promise.all([serve('one'), serve('two')])
-  const reloadWith = (text: string, ...flags: string[]) => (
-    writeFileSync(`${current}/.env`, text),
-    run('reload', ...flags)
-  )
-  release('a')
-  writeFileSync(`${current}/.env`, `VIVARIUM_CONNECT=127.0.0.1:${one}`)
-  await start('--dir', data, '--dotenv', '.env')
-  t.is(await request(port, '/count'), '1')
+    release('a')
+    writeFileSync(`${current}/.env`, `VIVARIUM_CONNECT=127.0.0.1:${one}`)
+    await start('--dir', data, '--dotenv', '.env')
+    t.is(await request(port, '/count'), '1')
 
-  const refused = await reloadWith('')
-  t.is(refused.code, 1)
-  t.regex(refused.stderr, /would start with empty data/)
-  t.deepEqual(readdirSync(data).sort(), ['.gitignore', 'start1.ctl'])
-  t.is((await reloadWith(`VIVARIUM_CONNECT=localhost:${one}`)).code, 0)
-  t.is(await request(port, '/count'), '2')
-  const other = `VIVARIUM_CONNECT=127.0.0.1:${two}`
-  t.regex(
-    (await reloadWith(other)).stderr,
-    /FAILED: [^]*To move to other data on purpose, reload with --force/,
-  )
-  t.is(await request(port, '/count'), '3')
-  t.is((await reloadWith(other, '--force')).code, 0)
-  t.is(await request(port, '/count'), '1')
-})
+    const refused = await reloadWith('', '--force')
+    t.is(refused.code, 1)
+    t.regex(refused.stderr, /would start with empty data/)
+    t.deepEqual(readdirSync(data).sort(), ['.gitignore', 'start1.ctl'])
+    t.is((await reloadWith(`VIVARIUM_CONNECT=localhost:${one}`)).code, 0)
+    t.is(await request(port, '/count'), '2')
+    const other = `VIVARIUM_CONNECT=127.0.0.1:${two}`
+    t.regex(
+      (await reloadWith(other)).stderr,
+      /FAILED: [^]*To move to another server on purpose, reload with --force/,
+    )
+    t.is(await request(port, '/count'), '3')
+    t.is((await reloadWith(other, '--force')).code, 0)
+    t.is(await request(port, '/count'), '1')
+  },
+)
 
 test.serial('a reload creates no directory in place of the one with the data', async (t) => {
   const { root, current, data, release, start, run } = await site(t)

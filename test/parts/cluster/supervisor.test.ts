@@ -69,19 +69,44 @@ test.serial('a hang that begins only after the last handover fails the reload', 
 })
 
 test.serial('force accepts a deliberate change, which later reloads start from', async (t) => {
-  const { reload } = await started()
+  const { reload, said } = await started()
   for (const release of ['lacks the port', 'opens other data'] as const) {
     await reload(release, true)
     await t.notThrowsAsync(reload(release))
   }
+  t.is(said()[0], 'worker 1 no longer offers port 8080')
+})
+
+test.serial('a reload that is not forced fails if a forced one takes over', async (t) => {
+  const { world, supervisor } = await started()
+  const earlier = t.throwsAsync(supervisor.restart(), { message: /--force has taken over/ })
+  await world.finish(Promise.all([earlier, supervisor.restart({ force: true })]))
+})
+
+test.serial('a scaling names what only the surplus workers have offered', async (t) => {
+  const { world, supervisor, said } = await started()
+  world.link = 'offers more'
+  for (const count of [3, 2, 1]) await world.finish(supervisor.scale(count))
+  t.deepEqual(said(), ['none of the remaining workers offers port 9090'])
+})
+
+test.serial('a close during a crash loop fails for lack of the last backup', async (t) => {
+  const { world, supervisor, first } = await started()
+  first().says = { hasArchive: true }
+  await world.advance(2000)
+  world.link = 'never joins'
+  first().exit(1)
+  await world.advance(2000)
+  await t.throwsAsync(world.finish(supervisor.close()), { message: /no last backup/ })
 })
 
 test.serial('a program without ready() is reloaded only by force, and not halfway', async (t) => {
   const { reload, pids } = await started({}, 'lacks ready()')
   await t.throwsAsync(reload('good'), { message: /import \{ ready \} from 'vivarium\/cluster'/ })
   await t.throwsAsync(reload('starts halfway', true), { message: /lacks the consumer of \/jobs/ })
+  await t.throwsAsync(reload('opens other data', true), { message: /has died/ })
   await reload('lacks ready()', true)
-  t.deepEqual(pids(), [3])
+  t.deepEqual(pids(), [4])
 })
 
 test.serial('minUptime follows ready(), also if the old program lacks that call', async (t) => {
@@ -316,6 +341,7 @@ const EXITS: Record<string, [number | string, Partial<ShutdownReport>, object]> 
     { running: REQUEST, lastSave: 'running', isFinal: false },
     {},
   ],
+  'a lost write is a failure': [0, { hasCutOffWrites: true }, { failure: 'it has cut off writes' }],
   'a failed last backup is a failure': [0, { lastSave: 'failed' }, { failure: UNSAVED }],
   'an unfinished last backup is a failure': [0, { lastSave: 'running' }, { failure: UNSAVED }],
   'a skipped last backup is left to others': [0, { lastSave: 'due' }, { unsaved: UNSAVED }],

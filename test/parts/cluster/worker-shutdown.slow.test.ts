@@ -85,6 +85,7 @@ test.serial(
     const { Lock } = await import(${entry('recipes')})
     const held = await new Lock(zk, '/lock').acquire()
     void until(() => zk.draining).then(() => delay(300)).then(() => (note('releases'), held.release()))
+    process.on('unhandledRejection', () => process.exit(1)).on('uncaughtException', () => process.exit(1))
     zk.on('state', (state) => state === 'closed' && (note(state), void zk.setData('/', '')))
     setInterval(() => zk.setData('/', ''), 1)
     ready()
@@ -118,14 +119,34 @@ test.serial(
   },
 )
 
-test.serial('a plain connection that never ends is no cut-off request', async (t) => {
-  const { workers, port } = await run(
+for (const [name, shutdown] of [
+  ['the default shutdown', ''],
+  ['gracefulShutdown', 'gracefulShutdown(await open(), { server })'],
+])
+  test.serial(`in ${name}, a plain connection that never ends is no cut-off request`, async (t) => {
+    const { workers, port } = await run(
+      t,
+      `const server = await listen(net.createServer((socket) => socket.write('a')))
+      ${shutdown}
+      ready()`,
+      { stopTimeout: STOP_MS },
+    )
+    await once(send(t, port), 'data')
+    await t.notThrowsAsync(workers.close())
+  })
+
+test.serial('a worker that has had its SIGTERM gets no second one', async (t) => {
+  const { workers, notes, noted } = await run(
     t,
-    `await listen(net.createServer((socket) => socket.write('a'))); ready()`,
-    { stopTimeout: STOP_MS },
+    `setInterval(() => {}, 1000)
+    process.once('SIGTERM', () => note('signalled'))
+    process.on('internalMessage', ({ act }) => act === 'stop' && delay(300).then(() => (note('done'), process.exit())))
+    ready()`,
   )
-  await once(send(t, port), 'data')
-  await t.notThrowsAsync(workers.close())
+  process.kill(workers.status()[0]!.pid!, 'SIGTERM')
+  await noted('signalled')
+  await workers.close()
+  t.deepEqual(notes(), ['signalled', 'done'])
 })
 
 test.serial('gateways do not hold up the shutdown, and an unshared one serves jobs', async (t) => {

@@ -194,7 +194,8 @@ export class SimulatedProcess implements WorkerProcess {
   #join(): void {
     if (this.release === 'never joins') return
     const place = this.release === 'opens other data' ? '/other' : '/data'
-    if (this.#launch.guard.former.some((each) => each.place !== place)) return this.exit(1)
+    const { former, mayMove } = this.#launch.guard
+    if (!mayMove && former.some((each) => each.place !== place)) return this.exit(1)
     this.actual = { names: [], data: [{ place, id: undefined, isDirectory: true }] }
   }
 

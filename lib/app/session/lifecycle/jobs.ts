@@ -223,6 +223,7 @@ export class Jobs {
     const closed = new Promise<void>((resolve) => {
       const timer = clock.setTimer(writesMs, () => {
         if (this.all.shutdown !== undefined) this.all.hasCutOffWrites = true
+        supervision()?.cutOffWrites()
         resolve()
       })
       void writes.then(() => {

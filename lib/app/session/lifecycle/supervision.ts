@@ -42,6 +42,8 @@ export interface Supervision {
   saving(save: Promise<unknown>): void
   /** Tells what a shutdown no longer waits for, which may be nothing. */
   cutOff(work: RunningWork): void
+  /** Tells that a `close` no longer waits for writes that were called. */
+  cutOffWrites(): void
   /**
    * Called before each `join`. Ends the process if it would start empty in place of its service's
    * data.
