@@ -3,13 +3,14 @@
  * none runs, from the files.
  */
 import { throwIfAborted } from '../api/abort.js'
+import { reasonOf } from '../../core/base/kind.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import type { Zxid } from '../../core/protocol/zxid.js'
 import { BackupWriter, readBackup, writeBackupSync } from '../../shell/storage/backup-file.js'
 import type { WrittenBackup } from '../../shell/storage/backup-file.js'
 import type { BackupOrigin } from '../../shell/storage/backup-format.js'
 import { backupPartsOf } from '../../shell/storage/database-backup.js'
-import { StorageError } from '../../shell/storage/storage-error.js'
+import { codeOf as systemCodeOf, StorageError } from '../../shell/storage/storage-error.js'
 import { performance, setTimeout, wallMs } from '../../shell/time/real-time.js'
 import { checkHasState, decidedIn, readNewest, realDirectory } from './inspect.js'
 import { LiveDirectory, REPORT_AFTER_MS, TIMEOUT_MS_DEFAULT } from './query-client.js'
@@ -222,7 +223,11 @@ async function backupLive(
 
 /** Converts an error of the storage to a `ZooKeeperError`. */
 export function toZooKeeperError(error: unknown): unknown {
-  if (!(error instanceof StorageError)) return error
+  if (!(error instanceof StorageError)) {
+    // Node's own message says only that the error is unknown.
+    if (systemCodeOf(error) !== 'EDQUOT') return error
+    return new ZooKeeperError('STORAGE', `EDQUOT: ${reasonOf(error)}`, { cause: error })
+  }
   return new ZooKeeperError(error.code, error.message, { cause: error })
 }
 

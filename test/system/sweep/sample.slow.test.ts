@@ -30,6 +30,7 @@ const TRIALS = [
   'shared,quick,close,stat,N.lock,1,ENOMEM,lasting',
   'shared,quick,close,readlink,proc/pid,1,EACCES,lasting',
   'shared,quick,restore,read,state.backup,1,EIO,once',
+  'shared,quick,restore,write,ensemble.json.N,1,EDQUOT,once',
   'shared,quick,archive-restore,read,archiving-restore,1,EIO,once',
   'shared,quick,archive-save,lock,N.lock,4,ENOLCK,once',
   'shared,quick,archive-save,sync,N.db-wal,5,EIO,outage',
