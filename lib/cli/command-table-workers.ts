@@ -98,7 +98,8 @@ exited with an error, or was killed. Jobs and cron runs that are cut off run aga
 
 The command refuses at once if the program has not called ready(), if a variable has changed in an
 env file but the service's environment overrides it, or if the service would run another release
-than that of the working directory or of the link current. --force accepts the first two, and new
+than that of the working directory or of the link current. Folders count as releases if they are in
+a folder named releases, or if a link nearby leads to one. --force accepts the first two, and new
 processes that offer less or connect to another server, but never another directory in place of the
 old one. A process without ready() then takes over once it has everything that the old one has. If
 the old one had called ready(), that takes --ready-timeout.

@@ -12,22 +12,29 @@ import { setImmediate, setTimeout } from '../../shell/time/real-time.js'
  */
 const OWN_SIGNAL_MS = 100
 
+const isClosed = (error: unknown): boolean => codeOf(error) === 'SESSION_CLOSED'
+
 /**
- * Passes the exceptions and rejections that would end the process to `onFailure` instead. It is no
- * failure if a timer or a loop of the program meets a session that the shutdown has closed. The
- * program's own listeners do not get such an error, because many exit, before the last backup.
+ * Keeps the errors of closed sessions from the program's listeners for uncaught errors, because
+ * many of those exit, before the last backup. Call it after the jobs, since signal-exit puts its
+ * own `process.emit` back whenever its last hook is removed.
  */
-export function tolerateUncaughtErrors(onFailure: (error: unknown) => void): void {
-  const isClosed = (error: unknown): boolean => codeOf(error) === 'SESSION_CLOSED'
-  const onError = (error: unknown): void => {
-    if (!isClosed(error)) onFailure(error)
-  }
-  // Other runtimes than Node may call the listeners directly.
+export function hideClosedSessions(): void {
   const emit: unknown = Reflect.get(process, 'emit')
   Reflect.set(process, 'emit', (...args: unknown[]): unknown => {
     const isUncaught = args[0] === 'uncaughtException' || args[0] === 'unhandledRejection'
     return (isUncaught && isClosed(args[1])) || Reflect.apply(emit as () => boolean, process, args)
   })
+}
+
+/**
+ * Passes the exceptions and rejections that would end the process to `onFailure` instead. It is no
+ * failure if a timer or a loop of the program meets a session that the shutdown has closed.
+ */
+export function tolerateUncaughtErrors(onFailure: (error: unknown) => void): void {
+  const onError = (error: unknown): void => {
+    if (!isClosed(error)) onFailure(error)
+  }
   process.on('uncaughtException', onError)
   // Without this flag, Bun exits at an unhandled rejection, and does not emit that event.
   const hasFlag = process.execArgv.some((flag) => flag.startsWith('--unhandled-rejections'))

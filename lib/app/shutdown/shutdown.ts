@@ -18,6 +18,7 @@ import { finishWork, settlesWithin } from './phases.js'
 import type { Servers } from './phases.js'
 import {
   awaitOwnSignal,
+  hideClosedSessions,
   outlivePrimary,
   ownWorker,
   tolerateBrokenOutput,
@@ -158,6 +159,7 @@ export class Shutdown {
       onError: this.#fail,
     })
     log.debug('drains and closes the sessions')
+    hideClosedSessions()
     // A pending request has had that time already, and must not postpone the cleanup.
     const sessions = this.#sessions()
     const drains = sessions.map((session) => {

@@ -59,9 +59,10 @@ export async function start(
     })
     // A script may reload as soon as it has read this line.
     await Promise.race([serving.promise, served])
-    note(
-      `started ${realPathOf(exec)} in ${workerCountText(settings.workers)}, with the directory ${dir()}`,
-    )
+    if (!signal.aborted)
+      note(
+        `started ${realPathOf(exec)} in ${workerCountText(settings.workers)}, with the directory ${dir()}`,
+      )
   } catch (error) {
     failure.abort()
     if (!signal.aborted) throw error

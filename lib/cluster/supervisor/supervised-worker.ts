@@ -40,7 +40,7 @@ export class SupervisedWorker {
   offers: Offers | undefined
   /** The data that a new process must open first. */
   data: readonly OpenedData[]
-  /** True if its latest process that had a leader has had an archive. */
+  /** True if its latest process that had a leader has an archive, and has not saved to it. */
   hadArchive = false
   /** The number of deaths in a row. */
   failures = 0
@@ -142,6 +142,7 @@ export class SupervisedWorker {
     ;[this.process, this.other] = [this.other, this.process]
     this.offers = this.process.announced
     this.data = []
+    this.hadArchive = false
     this.failures = 0
     this.#adopt(this.process)
     return this.other
@@ -196,6 +197,8 @@ export class SupervisedWorker {
       return this.#owner.onChange({ ...this.statusOf(undefined), state: 'stopped' })
     }
     this.process = undefined
+    const { shutdown } = process.report
+    if (shutdown?.isFinal === true && shutdown.lastSave === undefined) this.hadArchive = false
     if (stoppedAt === undefined) {
       const { machine, settings } = this.#context
       const upMs = machine.now() - (announcedAt ?? syncedAt ?? Infinity)

@@ -63,6 +63,10 @@ export class Supervisor {
     return this.#pool.isClosing
   }
 
+  get isChanging(): boolean {
+    return this.#changes.size > 0
+  }
+
   /** The data that all workers have opened. */
   get data(): OpenedData[] {
     return this.#pool.commonData
@@ -142,10 +146,6 @@ export class Supervisor {
     const change = new Change(options, this.#pool, this.#context)
     await this.#inTurn(change, options, async () => {
       await this.#grow(count, change)
-      const offersOf = (workers: readonly SupervisedWorker[]): Offers => ({
-        names: [...new Set(workers.flatMap(({ offers }) => offers?.names ?? []))],
-        data: [],
-      })
       const { workers } = this.#pool
       const dropped = missingOf(offersOf(workers.slice(count)), offersOf(workers.slice(0, count)))
       if (dropped)
@@ -173,7 +173,7 @@ export class Supervisor {
     const failures = outcomes.flatMap(({ failure, unsaved }) => failure ?? unsaved ?? [])
     const hadArchive = pool.workers.some((worker) => worker.hadArchive)
     if (hadArchive && !processes.some(({ report }) => report.hasArchive))
-      failures.push('there is no last backup, because no worker was running with its archive')
+      failures.push('no worker was running to make a last backup')
     if (failures.length > 0) throw workerFailed(failures.join('; '))
   }
 
@@ -268,7 +268,7 @@ export class Supervisor {
   async #replaceOversized(): Promise<void> {
     const [pool, { machine, settings, notify }] = [this.#pool, this.#context]
     const now = machine.now()
-    if (this.isStarting || this.isClosing || this.#changes.size > 0) return
+    if (this.isStarting || this.isClosing || this.isChanging) return
     const [old] = pool.processes
       .filter(({ excessiveBytes, isStopping }) => excessiveBytes !== undefined && !isStopping)
       .sort((a, b) => a.startedAt - b.startedAt)
@@ -291,6 +291,10 @@ export class Supervisor {
         notify('warning', `the replacement of ${old.name} has failed: ${reasonOf(error)}`)
     }
   }
+}
+
+function offersOf(workers: readonly SupervisedWorker[]): Offers {
+  return { names: [...new Set(workers.flatMap(({ offers }) => offers?.names ?? []))], data: [] }
 }
 
 /**

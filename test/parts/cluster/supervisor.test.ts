@@ -90,14 +90,18 @@ test.serial('a scaling names what only the surplus workers have offered', async 
   t.deepEqual(said(), ['none of the remaining workers offers port 9090'])
 })
 
-test.serial('a close during a crash loop fails for lack of the last backup', async (t) => {
-  const { world, supervisor, first } = await started()
-  first().says = { hasArchive: true }
-  await world.advance(2000)
-  world.link = 'never joins'
-  first().exit(1)
-  await world.advance(2000)
-  await t.throwsAsync(world.finish(supervisor.close()), { message: /no last backup/ })
+test.serial('a close without a running worker fails, unless the last one has saved', async (t) => {
+  for (const hasSaved of [false, true]) {
+    const { world, supervisor, first } = await started()
+    first().says = { hasArchive: true, shutdown: hasSaved ? FINAL : undefined }
+    await world.advance(2000)
+    world.link = 'never joins'
+    first().exit(1)
+    await world.advance(2000)
+    const closed = world.finish(supervisor.close())
+    if (hasSaved) await t.notThrowsAsync(closed)
+    else await t.throwsAsync(closed, { message: /last backup/ })
+  }
 })
 
 test.serial('a program without ready() is reloaded only by force, and not halfway', async (t) => {
