@@ -197,8 +197,8 @@ export class SupervisedWorker {
       return this.#owner.onChange({ ...this.statusOf(undefined), state: 'stopped' })
     }
     this.process = undefined
-    const { shutdown } = process.report
-    if (shutdown?.isFinal === true && shutdown.lastSave === undefined) this.hadArchive = false
+    const { hasArchive, shutdown } = process.report
+    if (hasArchive && shutdown?.isFinal && shutdown.lastSave === undefined) this.hadArchive = false
     if (stoppedAt === undefined) {
       const { machine, settings } = this.#context
       const upMs = machine.now() - (announcedAt ?? syncedAt ?? Infinity)
