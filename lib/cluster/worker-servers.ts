@@ -40,7 +40,9 @@ export class WorkerServers extends Requests {
     subscribe(LISTEN, (message) => this.#onListen(message as Listen))
   }
 
-  /** The names of the ports that this process has opened with `exclusive` or `reusePort`. */
+  /**
+   * The addresses that the primary does not know, such as a port with `exclusive` or `reusePort`.
+   */
   get unshared(): string[] {
     return [...this.#open].flatMap(([{ listening }, name]) => (listening && name) || [])
   }
@@ -98,7 +100,11 @@ export class WorkerServers extends Requests {
     const isShared = !exclusive && !reusePort
     if (exclusive && !reusePort && !isHttp(server)) this.#staysOpen.add(server)
     const host = typeof address === 'string' ? undefined : address?.address
-    this.#open.set(server, isShared ? undefined : portName(port, host))
+    // Bun hides the messages of node:cluster, from which the primary learns of shared addresses.
+    const isKnown = isShared && !('bun' in process.versions)
+    const name =
+      typeof address === 'string' ? isShared && `the socket ${address}` : portName(port, host)
+    this.#open.set(server, (!isKnown && name) || undefined)
     if (isShared && typeof address === 'string') protectSocket(address)
     server.prependOnceListener('close', () => {
       this.#open.delete(server)

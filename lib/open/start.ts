@@ -35,6 +35,8 @@ export async function start(
 ): Promise<Shared> {
   checkOpenOptions(options)
   const budget = checkElectionTimeout(options.electionTimeout)
+  // An older primary sets variables that are unknown here.
+  checkSupervisor()
   checkVariableNames(values)
   const variables = new Variables(values)
   const deployment = deploymentOf(options, variables)
@@ -61,7 +63,6 @@ export async function start(
 async function sessionOf(deployment: Deployment): Promise<Coordinator> {
   if (deployment.kind === 'session') return deployment.session
   if (deployment.kind === 'client') {
-    checkSupervisor()
     const { connect } = await importClient()
     const session = await connect(deployment.servers, deployment.options)
     addOpenSession(session)
