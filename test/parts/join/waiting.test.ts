@@ -116,9 +116,10 @@ test('a further join must agree on each option of the replica', async (t) => {
 
 test('a supervisor is asked first if an empty directory can get no data', async (t) => {
   const dir = temporaryDirectory(t)
-  const checkFounding = (path: string) => Promise.reject(new Error(`asked of ${path}`))
-  const beginJoin = () => () => undefined
-  replace(t, globalThis, Symbol.for('vivarium.supervision'), { checkFounding, beginJoin })
+  const beforeJoin = (path: string, mayFound: boolean) => {
+    if (mayFound) throw new Error(`asked of ${path}`)
+  }
+  replace(t, globalThis, Symbol.for('vivarium.supervision'), { beforeJoin })
   replace(t, ReplicaThread, 'start', () => Promise.reject(new Error('started')))
   for (const [options, message] of [
     [{ size: 3 }, `asked of ${dir}`],
