@@ -24,11 +24,11 @@ export const WORKER_COMMANDS: readonly Command[] = [
     usage: 'FILE [options] [-- ARGUMENT …]',
     summary: 'run a program in several worker processes that share its ports',
     details: `It stays in the foreground, and restarts workers that crash or hang. The program calls open or join,
-and then ready() from vivarium/cluster. Without ready(), it runs, but a reload needs --force.
-The start fails with exit code 1 if a worker crashes three times in a row before all have started.
+and then ready() from vivarium/cluster. Without ready(), it runs, but a reload needs --force. The
+start fails with exit code 1 if a worker crashes three times in a row before all have started.
 
-SIGTERM, SIGINT and SIGHUP stop all workers gracefully, and a second Ctrl-C kills them. The exit code
-is 1 if a worker has cut off a request, lacks its last backup, has exited with an error, or was
+SIGTERM, SIGINT and SIGHUP stop all workers gracefully, and a second Ctrl-C kills them. The exit
+code is 1 if a worker has cut off a request, lacks its last backup, has exited with an error, or was
 killed. A worker is not killed during its last backup, or while a longer timeout of its
 gracefulShutdown runs. The command works as PID 1, and under npm it also stops when npm's shell has
 died of a signal.
@@ -91,10 +91,10 @@ process of a reload that fails. For --max-memory, its default is 0.`,
     details: `Each old process stops when its replacement has called ready(), offers all that the old one did, and
 has run for --min-uptime. The offers are the addresses, the background work and the data that a
 process had at that call. The new processes must keep them, and must still answer --min-uptime after
-the last old process has stopped. Otherwise the command names the cause and exits with 1, and the old
-processes that are left go on. It also exits with 1 if an old process has cut off a request, has
-exited with an error, or was killed. Jobs and cron runs that are cut off run again, except with missed:
-'skip'. They are named on standard error, and in cutOff with --json.
+the last old process has stopped. Otherwise the command names the cause and exits with 1, and the
+old processes that are left go on. It also exits with 1 if an old process has cut off a request, has
+exited with an error, or was killed. Jobs and cron runs that are cut off run again, except with
+missed: 'skip'. They are named on standard error, and in cutOff with --json.
 
 The command refuses at once if the program has not called ready(), if a variable has changed in an
 env file but the service's environment overrides it, or if the service would run another release

@@ -91,6 +91,7 @@ function primary(t: ExecutionContext, dir: string, name: string, script: Script 
     dir: () => dir,
     startEnded: Promise.resolve(),
     readyMs: 7,
+    onServing: () => undefined,
   }
   const served = serveControl(service as never, log, stop.signal)
   t.teardown(() => {

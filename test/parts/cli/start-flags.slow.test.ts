@@ -142,6 +142,7 @@ test('`start` logs steps and notices, and a signal makes even a failed start a s
   const { root, stage, workers, begin } = site(t)
   writeFileSync('1.db', '')
   process.on('warning', () => t.fail('the listener of Node prints plain text'))
+  workers.supervisor['isStarting'] = false
   begin(Promise.resolve(), { json: true, dir: '.', workers: '1' }, true)
   await stage.until(() => stage.isSleeping)
   for (const kind of ['warning', 'cutOff', 'note']) workers.emit('notice', { kind, text: kind })

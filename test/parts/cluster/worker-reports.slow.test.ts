@@ -49,8 +49,8 @@ test.serial('a new process that would start empty exits before it creates anythi
   release(`await Promise.all([open('data'), open('further')]); ready()`)
   await workers.restart()
   release(`await open('other'); ready()`)
-  await workers.restart({ force: true })
-  t.true(existsSync(join(root, 'other')))
+  await t.throwsAsync(workers.restart({ force: true }), { ...FAILED, message })
+  t.false(existsSync(join(root, 'other')))
 })
 
 test.serial('a blocked worker is not killed while its inspector is open', async (t) => {

@@ -30,6 +30,8 @@ test.serial('the variables of the library and of Kubernetes are accepted', (t) =
     .flatMap(
       (file) => readFileSync(rootPath(`lib/${file}`), 'utf8').match(/\w*VIVARIUM_\w+/g) ?? [],
     )
+    // Only the primaries of earlier releases set this, and they are refused.
+    .filter((name) => name !== 'VIVARIUM_DRAIN_MS')
   const values = {
     ...Object.fromEntries(own.map((name) => [name, '1'])),
     VIVARIUM_SERVICE_HOST: '10.0.0.1',

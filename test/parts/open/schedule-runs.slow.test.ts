@@ -55,11 +55,11 @@ inBoth(test, 'requests start one run at a time, and move no scheduled time', asy
 
 inBoth(
   test,
-  'a run whose process ends counts as failed, and blocks no request',
+  'a run whose process ends counts as failed, and with missed: skip blocks no request',
   async (t, scene) => {
     const { world, one, two } = scene
     for (const shared of [one, two]) {
-      shared.schedule('s', YEARLY, hang)
+      shared.schedule('s', YEARLY, hang, { missed: 'skip' })
       await world.advance(1000)
     }
     await two.requestRun('s')
