@@ -137,6 +137,8 @@ export class Trial {
       return true
     } catch (error) {
       if (!(error instanceof Rejection) || this.#fault === undefined) throw error
+      // Otherwise a phase could delete data whose backup has failed, and report it as lost.
+      if (!this.hasCalled(/^!/)) throw error
       this.hasRejected = true
       if (!namesCause(error.message, this.#fault))
         this.#poorError = `the error lacks a code or its cause: ${error.message}`
