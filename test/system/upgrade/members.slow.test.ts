@@ -41,9 +41,11 @@ for (const [name, protectionOf] of Object.entries(PROTECTIONS)) {
     await Promise.all([returned, ...old].map((child) => child.kill()))
 
     const [upgraded] = await Promise.all([one, two].map((each) => serve(t, NEW, each)))
-    // The last release cannot fail here. It waits, and says why.
+    // The last release cannot fail here. It waits, and names its latest refusal. With a secret, the
+    // new members dial it with and without TLS in turn.
     const late = start(t, OLD, { join: three })
-    await warned(late, /speaks protocol version 14/)
+    const tls = 'secret' in common ? '|uses TLS, but this replica does not' : ''
+    await warned(late, new RegExp(`speaks protocol version 14${tls}`))
     t.is(await write(upgraded!), 2)
     t.is(await write(await serve(t, NEW, observer)), 3)
     t.deepEqual(late.lines, [])
