@@ -47,7 +47,8 @@ if (!(minutes > 0) || !/^\d+$/.test(values.seed) || listed?.some((name) => !(nam
   console.error(`expected --minutes above 0, an integer --seed, and --faults of '${names}'`)
   process.exit(2)
 }
-const sessionTimeoutMs = listed === undefined ? 4000 : 2000
+// Listed faults run beside other tests. A takeover that outlasts a lease would rightly lose locks.
+const sessionTimeoutMs = listed === undefined ? 4000 : 10_000
 const requestsPerSecond = listed === undefined ? 12 : 6
 const random = new Random(Number(values.seed))
 const root = mkdtempSync(join(tmpdir(), 'vivarium-soak-'))
