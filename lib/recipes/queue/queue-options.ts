@@ -17,6 +17,7 @@ import type { Carrier } from '../../app/api/job-channels.js'
 import { rethrowLater } from '../../app/api/listeners.js'
 import { checkText } from '../../app/api/short-name.js'
 import type { Coordinator, Data } from '../../app/session/coordinator.js'
+import { warnOfError } from '../../app/session/error-warning.js'
 import { checkTimeoutOptions } from '../common/timeouts.js'
 import type { TimeoutOptions } from '../common/timeouts.js'
 import { checkRate } from '../limits/rate-limiter.js'
@@ -24,7 +25,13 @@ import type { Consumer } from './consuming/job-call.js'
 import type { JobRate } from './consuming/job-throttle.js'
 import type { ConsumePlan } from './consuming/consume-loop.js'
 import { DELAY_MS_MAX, delayOf } from './index/delay-scheduler.js'
-import { RETRY_DELAY_MS_MAX, idMarkerOf, isHashed, keyPrefixOf } from './znodes/queue-format.js'
+import {
+  RETRY_DELAY_MS_MAX,
+  idAndKeyOf,
+  idMarkerOf,
+  isHashed,
+  keyPrefixOf,
+} from './znodes/queue-format.js'
 import type { AttemptListener, QueueItem } from './dequeuing/queue-item.js'
 import type { NewItem } from './producing/put-pipeline.js'
 import { checkCount, retryRules } from './consuming/retries.js'
@@ -128,8 +135,10 @@ export interface ConsumeOptions<Delay = number> extends RequestOptions, RetryOpt
   readonly concurrency?: number | undefined
   /**
    * The time limit of one attempt in ms, from 1 ms to 24 days. After it, `item.signal` is aborted
-   * and the attempt fails with `ETIMEDOUT`. A function that ignores the signal may overlap with
-   * later attempts. By default there is no limit.
+   * and `item.held` is false. The attempt fails with `ETIMEDOUT` as soon as the function has ended,
+   * whatever it returns or throws. Until then the job counts as running, so its retry and the next
+   * job of its `key` wait. That wait ends after a minute (or a longer session timeout), and a
+   * function that still runs may then overlap with later attempts. By default there is no limit.
    */
   readonly timeout?: number | undefined
   /**
@@ -153,7 +162,7 @@ export interface ConsumeOptions<Delay = number> extends RequestOptions, RetryOpt
   /**
    * Called for each failed attempt, and when crashes (the option `deaths`) have made an item a dead
    * letter. It also gets `NO_RESULT` if a result cannot be kept, and the errors of a `retryDelay`
-   * function.
+   * function. By default, a process warning is emitted.
    */
   readonly onError?: ((error: unknown, item: QueueItem<Coordinator>) => void) | undefined
 }
@@ -182,9 +191,10 @@ export interface CancelOptions extends TimeoutOptions {
    * the process that runs it. The job is never retried, and gets no result.
    *
    * That holds whatever happens to its process, and its id is free. The call does not wait for the
-   * abort. What the job's function returns or throws afterwards is ignored. Until it has ended or
-   * timed out, it counts towards `concurrency`, and the next job of its `key` waits. If its process
-   * dies, that job starts a second or two after the session has ended.
+   * abort. What the job's function returns or throws afterwards is ignored. Until it has ended,
+   * but for at most a minute after its `timeout`, it counts towards `concurrency`, and the next job
+   * of its `key` waits. If its process dies, that job starts a second or two after the session has
+   * ended.
    *
    * @default false
    */
@@ -312,10 +322,11 @@ export function checkConsume(
 > {
   checkOptions(options, CONSUME_OPTIONS)
   checkFunction('a consumer', consumer)
-  const { concurrency = 1, timeout: timeoutMs, onError, rate, keepDead } = options ?? {}
+  const { concurrency = 1, timeout: timeoutMs, rate, keepDead } = options ?? {}
+  const { onError = warnOfFailure } = options ?? {}
   checkCount('concurrency', concurrency)
   if (timeoutMs !== undefined) checkDuration('timeout', timeoutMs, 1, TIMEOUT_MS_MAX)
-  if (onError !== undefined) checkFunction("option 'onError'", onError)
+  checkFunction("option 'onError'", onError)
   if (rate !== undefined) {
     checkObject('rate', rate, { limit: true, interval: true })
     checkRate(rate.limit, rate.interval)
@@ -337,12 +348,17 @@ export function checkConsume(
     listener: options?.[ATTEMPT_LISTENER],
     onError: (error, item) => {
       try {
-        onError?.(error, item)
+        onError(error, item)
       } catch (thrown) {
         rethrowLater(thrown)
       }
     },
   }
+}
+
+function warnOfFailure(error: unknown, { attempt, place }: QueueItem<Coordinator>): void {
+  const { queue, item } = place.claim
+  warnOfError(error, { kind: 'queue', name: queue, attempt, ...idAndKeyOf(item, place.metadata) })
 }
 
 function checkKeepCompleted(keep: KeepCompleted | undefined): KeepCompleted | undefined {

@@ -73,7 +73,7 @@ const FULL_MS_MAX = 500
 export interface ConsumePlan extends Job {
   readonly queue: string
   readonly concurrency: number
-  readonly rules: RetryRules | undefined
+  readonly rules: RetryRules
   readonly rate: JobRate | undefined
   readonly keepDead: KeepDead | undefined
   readonly keepCompleted: KeepCompleted | undefined
@@ -138,7 +138,7 @@ export class ConsumeLoop {
    * items were last running.
    */
   #full: { readonly since: number; lastAt: number; busyAt: number; isFinal?: boolean } | undefined
-  /** The first error that ends the loop. A job can throw `undefined`, so the error is wrapped. */
+  /** The first error that ends the loop. */
   #failure: { readonly error: unknown } | undefined
   /**
    * True if the log has said that `concurrency` is reached, and every batch since has reached it.
@@ -172,7 +172,7 @@ export class ConsumeLoop {
     }
     const stops = [
       ...signals.map((signal) => onAbort(signal, () => ending.abort(signal.reason))),
-      ...(rules ? [index.retries.addConsumer(rules.delayMs)] : []),
+      index.retries.addConsumer(rules.delayMs),
       session.jobs.begin({ name: `the consumer of ${queue}`, isStandby: true, onClose }),
       this.#admission.calls.add(),
       index.use(),
@@ -185,7 +185,7 @@ export class ConsumeLoop {
         String(session.id),
         this.#plan.concurrency,
       )
-    if (rules) void index.lookUpQuota()
+    void index.lookUpQuota()
     if (this.#plan.showsPresence) showPresence(session, queue, ending.signal)
     const { onEnd } = this.#waiter
     // The index reports the end of the session only while this loop waits for an item.
@@ -324,13 +324,13 @@ export class ConsumeLoop {
     const entries = capacity > 0 ? this.#index.firstFree(capacity + spare, leaving) : []
     const claims = entries.map((entry) => new Claim(this.#index, entry))
     const { rules } = this.#plan
-    const at = rules ? claims.findIndex((claim) => isFinalAttempt(rules, claim.crashRecords)) : -1
+    const at = claims.findIndex((claim) => isFinalAttempt(rules, claim.crashRecords))
     const rest = at < 0 ? undefined : claims.splice(at)
     if (claims.length > 0)
       this.#start(this.#lock(claims, Math.min(capacity, claims.length), writes))
     else {
       if (writes.length > 0) void sendBatch(this.#session, writes)
-      if (rules && rest) this.#startFinalAttempts(rules, rest)
+      if (rest) this.#startFinalAttempts(rules, rest)
     }
     if (log.isEnabled) this.#logConcurrency()
     this.#waitForItems()
@@ -386,7 +386,7 @@ export class ConsumeLoop {
     const { signal } = this.#ending
     const isSerial = concurrency === 1 && this.#admission.calls.count === 1
     // With `deaths: 1`, a serial worker never repeats a job after a crash, whatever else has run.
-    const isAlone = how === undefined ? isSerial && rules?.deaths === 1 : how === 'alone'
+    const isAlone = how === undefined ? isSerial && rules.deaths === 1 : how === 'alone'
     const wasBusy = this.#index.hasLocks
     this.#running.count += wanted
     this.#admission.count += wanted
@@ -394,7 +394,7 @@ export class ConsumeLoop {
     if (this.#throttle) this.#throttle.waiting += wanted
     let items: Item[] = []
     try {
-      const [tracking, evicts] = [rules && { isAlone }, this.#plan.results !== undefined]
+      const [tracking, evicts] = [{ isAlone }, this.#plan.results !== undefined]
       items = await lockItems(claims, { wanted, writes, tracking, evicts, signal })
       this.#full = undefined
     } catch (error) {
@@ -477,7 +477,7 @@ export class ConsumeLoop {
       const { rules, late } = this.#plan
       const success = late.popSuccess(item.place)
       const isDone = success !== undefined
-      if (!isDone && rules && isFinalAttempt(rules, item.place.claim.crashRecords))
+      if (!isDone && isFinalAttempt(rules, item.place.claim.crashRecords))
         await this.#handleFinalAttempt(item, rules, how)
       if (!isDone && this.#throttle && item.held) await this.#awaitPermit(item, this.#throttle)
       if (!isDone && item.held && this.#ending.signal.aborted)
@@ -539,14 +539,10 @@ export class ConsumeLoop {
     if (!item.wasCancelled()) this.#plan.listener?.onFailed(item, error, isDead === true)
   }
 
-  /**
-   * Unlocks the item, counts the failure, or makes the item a dead letter. Resolves with true only
-   * in the last case.
-   */
+  /** Counts the failure, or makes the item a dead letter and resolves with true. */
   #storeFailure(item: Item, error: unknown): Promise<unknown> {
     if (item.wasCancelled()) return item.done()
     const attempts = item.attemptsMax()
-    if (attempts === undefined) return item.requeue()
     if (log.isEnabled)
       logJob(item.place.claim, 'has used %d of %d attempts', item.attempt, attempts)
     if (item.attempt < attempts) return storeFailure(item, error, this.#plan, this.#write)
@@ -572,7 +568,7 @@ export class ConsumeLoop {
 
   /** Calls the job function. Never rejects. */
   async #process(item: Item): Promise<Outcome> {
-    const { late, listener, resumes } = this.#plan
+    const { late, listener } = this.#plan
     this.#index.free.onRun(item.place.claim.entry)
     if (log.isEnabled) logJob(item.place.claim, 'starts attempt %d', item.attempt)
     item.keepLock()
@@ -598,9 +594,6 @@ export class ConsumeLoop {
       const hasLapsed = item.lapse() !== undefined
       this.#plan.onError(error, item)
       if (hasLapsed) await this.#unlessStopped(late.onFailure(item.place))
-      // Throwing is a normal way to stop the work on a lost item, and must not end the loop.
-      const isLost = resumes && !item.held && item.lost.aborted
-      if (item.attemptsMax() === undefined && !isLost) this.#fail(error)
       return { error }
     }
   }

@@ -2,11 +2,12 @@
  * Calls the program's job function for one item, enforces the option `timeout`, and publishes the
  * call to tracing channels.
  */
-import { codeOf } from '../../../core/base/kind.js'
 import { isTraced, trace } from '../../../app/api/job-channels.js'
 import type { DefaultSession } from '../../../app/session/default-session.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
+import { keepMsOf } from '../../common/ownership.js'
 import type { QueueItem } from '../dequeuing/queue-item.js'
+import { logJob } from '../queue-log.js'
 import { idAndKeyOf } from '../znodes/queue-format.js'
 
 /**
@@ -33,24 +34,39 @@ export function callJob(job: Job, item: QueueItem<Coordinator>): unknown {
   return trace('job', context, async () => callInTime(job, item))
 }
 
-/** Rejects at the timeout without waiting for the job function, which may never return. */
+/**
+ * After the timeout, rejects when the job function has ended, so that the item stays locked while
+ * it runs. That wait has a limit, because the function may never return.
+ */
 function callInTime({ consumer, timeoutMs }: Job, item: QueueItem<Coordinator>): unknown {
   if (timeoutMs === undefined) return consumer(item.data, item)
-  const { clock } = item.place.claim.session
+  const { claim } = item.place
+  const { clock, jobs } = claim.session
   return new Promise((resolve, reject) => {
-    const timer = clock.setTimer(timeoutMs, () => {
-      const error = timeoutError(timeoutMs)
-      reject(error)
-      item.interrupt(error)
+    let timeout: Error | undefined
+    const end = (): void => {
+      clock.clearTimer(timer)
+      endJob()
+      if (timeout === undefined) return
+      item.endOverrun()
+      reject(timeout)
+    }
+    let timer = clock.setTimer(timeoutMs, () => {
+      logJob(claim, 'is told to stop, because its timeout of %d ms is over', timeoutMs)
+      timeout = timeoutError(timeoutMs)
+      timer = clock.setTimer(keepMsOf(claim.session), end)
+      item.beginOverrun(timeout)
     })
     // The timer must not keep a process alive that has closed its session.
-    item.onLost((reason) => {
-      if (codeOf(reason) === 'SESSION_CLOSED') clock.clearTimer(timer)
-    })
-    const call = async (): Promise<unknown> => consumer(item.data, item)
-    void call()
-      .then(resolve, reject)
-      .finally(() => clock.clearTimer(timer))
+    const endJob = jobs.begin({ name: `the item ${claim.path}`, onClose: end })
+    const call = async (): Promise<unknown> => {
+      try {
+        return await consumer(item.data, item)
+      } finally {
+        end()
+      }
+    }
+    call().then(resolve, reject)
   })
 }
 

@@ -1,6 +1,6 @@
 /**
- * The retry rules of a consumer with `attempts`: what a failed attempt writes, and when crashes
- * make an item a dead letter.
+ * The retry rules of a consumer: what a failed attempt writes, and when crashes make an item a dead
+ * letter.
  *
  * A crash leaves a delivery record behind for every item that was running, including the healthy
  * ones. So an item with many such records gets a final attempt that runs alone (final-attempt.ts).
@@ -40,6 +40,7 @@ import type { QueueItem } from '../dequeuing/queue-item.js'
 import { backoffMs } from '../znodes/backoff.js'
 import { logJob } from '../queue-log.js'
 
+const ATTEMPTS = 5
 const DELAY_MS = 1000
 const DEATHS = 5
 /**
@@ -70,14 +71,14 @@ export type RetryDelay = (attempt: number, error: unknown) => number
 export interface RetryOptions<Delay = number> {
   /**
    * The number of failed attempts after which an item becomes a dead letter: a positive integer. A
-   * crash or a session expiry uses up no attempt. Without this option, the first failure unlocks
-   * the item and `consume` rejects, unless the item was put with its own `attempts`.
+   * crash or a session expiry uses up no attempt. The `attempts` of a `put` take precedence.
+   *
+   * @default 5
    */
   readonly attempts?: number | undefined
   /**
    * The backoff in ms before the second attempt, from 0 to 3,600,000. It doubles with each failure,
-   * up to an hour. Or pass a {@link RetryDelay} function. Other items run meanwhile. Requires
-   * `attempts`.
+   * up to an hour. Or pass a {@link RetryDelay} function. Other items run meanwhile.
    *
    * @default 1000
    */
@@ -89,8 +90,7 @@ export interface RetryOptions<Delay = number> {
    * that session, and no other item's final attempt runs in that process. That protects the healthy
    * items that have crashed along with it. A final attempt that keeps another one waiting for 10 s
    * lets it start, and its item can then cause more crashes. With `deaths: 1`, the first crash
-   * makes a dead letter if the session can run only one item of the queue at a time. Requires
-   * `attempts`.
+   * makes a dead letter if the session can run only one item of the queue at a time.
    *
    * @default 5
    */
@@ -106,7 +106,7 @@ export interface RetryOptions<Delay = number> {
    * A crash beside other items makes no dead letter. The item gets another final attempt with
    * longer limits, so a slow poison message can cause a few crashes more than `deaths`. If a
    * session has several workers for the queue, the option of the worker that makes the attempt
-   * applies to the items of all of them. Requires `attempts`.
+   * applies to the items of all of them.
    *
    * @default false
    */
@@ -122,17 +122,9 @@ export interface RetryRules {
   readonly coordinateFinalAttempts: boolean
 }
 
-/** @returns `undefined` without the option `attempts`. */
-export function retryRules(
-  options: RetryOptions<number | RetryDelay> | undefined,
-): RetryRules | undefined {
-  const { attempts, retryDelay, deaths, coordinateFinalAttempts } = options ?? {}
+export function retryRules(options: RetryOptions<number | RetryDelay> | undefined): RetryRules {
+  const { attempts = ATTEMPTS, retryDelay, deaths, coordinateFinalAttempts } = options ?? {}
   checkBoolean('coordinateFinalAttempts', coordinateFinalAttempts)
-  if (attempts === undefined) {
-    for (const [name, value] of Object.entries({ retryDelay, deaths, coordinateFinalAttempts }))
-      if (value !== undefined) throw badArguments(`option '${name}' needs the option 'attempts'`)
-    return undefined
-  }
   checkCount('attempts', attempts)
   if (deaths !== undefined && deaths !== Infinity) checkCount('deaths', deaths)
   const rules = {
@@ -152,7 +144,7 @@ export function checkCount(name: string, value: number): void {
 }
 
 interface RetryPlan {
-  readonly rules: RetryRules | undefined
+  readonly rules: RetryRules
   readonly onError: (error: unknown, item: QueueItem<Coordinator>) => void
 }
 
@@ -166,7 +158,7 @@ function overrideMsOf(
   { rules, onError }: RetryPlan,
 ): number | undefined {
   const { metadata, stat, failures } = item.place
-  const customDelay = rules?.customDelay
+  const customDelay = rules.customDelay
   if (metadata.retryDelay === undefined && customDelay !== undefined) {
     try {
       return checkCustomDelay(customDelay(item.attempt, error))
@@ -174,8 +166,8 @@ function overrideMsOf(
       onError(thrown, item)
     }
   }
-  if (metadata.retryDelay === undefined && rules && failures === stat.version) return undefined
-  return backoffMs(metadata.retryDelay ?? rules?.delayMs ?? DELAY_MS, item.attempt)
+  if (metadata.retryDelay === undefined && failures === stat.version) return undefined
+  return backoffMs(metadata.retryDelay ?? rules.delayMs, item.attempt)
 }
 
 function checkCustomDelay(ms: unknown): number {
@@ -199,7 +191,7 @@ export function storeFailure(
   return item.settle(async () => {
     const waitMs = overrideMsOf(item, error, plan)
     if (index.has(entry))
-      index.retries.onOwnFailure(entry, stat.version + 1, plan.rules?.delayMs ?? 0, write)
+      index.retries.onOwnFailure(entry, stat.version + 1, plan.rules.delayMs, write)
     const errorRecord = errorRecordWrite(place, error)
     if (errorRecord !== undefined) void refusalOf(write([...checks, errorRecord]))
     // Apache ZooKeeper cannot check the lock's czxid. There, the delivery record or the version

@@ -72,6 +72,8 @@ export interface Run {
   ending?: 'done' | 'fail' | 'bury' | 'unlock' | number
   /** When its function has ended or timed out, or has given up the item. */
   endedAt: number
+  /** When its function has ended, if that was after its timeout. */
+  overranUntil?: number
   /** Set if it is done because its function has returned. */
   returned?: Pick<Completion, 'result'>
   error?: unknown

@@ -201,7 +201,7 @@ export class Outcomes {
 
   // Running jobs.
 
-  /** A cancelled job counts towards `concurrency`, although it does not hold its item. */
+  /** A job that was cancelled or has timed out counts towards `concurrency` while it runs. */
   #start(run: Run): void {
     this.#active.add(run)
     const { length } = [...this.#active].filter(({ consumer }) => consumer === run.consumer)
@@ -220,7 +220,7 @@ export class Outcomes {
         Math.max(report.at, storedAt) + (newest < 0 ? 0 : REPORT_INTERVAL_MS) >= dueAt,
         () => `item.progress: ${run.data} has not stored ${report.value}`,
       )
-    if (endOf(run) <= this.#at) this.#active.delete(run)
+    if ((run.overranUntil ?? run.endedAt) <= this.#at) this.#active.delete(run)
   }
 
   /** Returns the values that were the newest of a job in the caller's session during a call. */

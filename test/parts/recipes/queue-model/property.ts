@@ -172,7 +172,7 @@ class QueueSubject implements Subject<Coordinator> {
               ending: 'done',
               endedAt: now(),
             }),
-          { concurrency: consumer.concurrency, signal },
+          { concurrency: consumer.concurrency, retryDelay: 0, deaths: Infinity, signal },
         ),
     )
     for (const endAt = now() + DRAIN_MS_MAX; !isEmpty; await advance(500)) {

@@ -530,6 +530,10 @@ class Replay {
     // A fault may take the lock before the result is stored.
     const mayBeLost = change.kind === 'unlock' && !(run && this.#progress.wasCalm(run.startedAt))
     const ending = mayBeLost ? 'unlock' : (run?.ending ?? this.#endingWithoutRun(change, item))
+    ensure(
+      ending !== 'fail' || (run?.overranUntil ?? 0) <= this.#at,
+      () => `timeout: ${item.data} was unlocked while its function runs`,
+    )
     if (typeof ending === 'number') model.requeue(commit.time, item, ending)
     else if (ending === 'fail') model.fail(commit.time, item, run?.error)
     else if (ending === 'done' && change.kind === 'remove')

@@ -191,11 +191,11 @@ export class Workload {
     const goesOn = (): boolean => user.goesOn() && user.now < endAt
     if (way === 'consume') {
       const { retries, timeout } = this.#scenario
+      const onError = (): void => undefined
+      const options = { ...retries, concurrency, timeout, rate, keepCompleted, onError }
       const job = (_: Buffer, item: Item): Promise<unknown> => this.#work(queue, consumer, item)
       await this.ask(queue, consumer, goesOn, (signal) =>
-        queue.queue
-          .withResults()
-          .consume(job, { ...retries, concurrency, timeout, rate, keepCompleted, signal }),
+        queue.queue.withResults().consume(job, { ...options, signal }),
       )
     }
     while (way !== 'consume' && goesOn()) await this.#takeByHand(queue, consumer)
@@ -279,7 +279,10 @@ export class Workload {
       : jobMs * (0.3 + 1.4 * dice.next())
     if (this.#uses('progress')) await this.#report(queue, item, run, durationMs)
     else await queue.user.sleep(durationMs)
-    if (run.ending !== undefined) return 'too late'
+    if (run.ending !== undefined) {
+      run.overranUntil = queue.user.now
+      return 'too late'
+    }
     run.endedAt = queue.user.now
     // These calls race with the result of the job.
     if (this.#chance('followUp') && mayPut())
@@ -395,7 +398,7 @@ function listen({ user }: RecordedQueue, { signal }: Item, run: Run): void {
     const error: unknown = signal.reason
     if (codeOf(error) === 'JOB_CANCELLED') run.cancelledAt = user.now
     if (codeOf(error) === 'ETIMEDOUT' && run.ending === undefined)
-      Object.assign(run, { ending: 'fail', error, endedAt: user.now })
+      Object.assign(run, { ending: 'fail', error, endedAt: user.now, overranUntil: Infinity })
   }
   run.cancelledAt = Infinity
   if (signal.aborted) onAbort()

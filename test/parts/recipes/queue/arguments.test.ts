@@ -93,8 +93,6 @@ test("a queue's invalid argument is refused with its name, its rule and its valu
       "option 'deaths' must be a positive integer, not 0",
       () => consume({ attempts: 1, deaths: 0 }),
     ],
-    ["option 'deaths' needs the option 'attempts'", () => consume({ deaths: 1 })],
-    ["option 'retryDelay' needs the option 'attempts'", () => consume({ retryDelay: 1 })],
     ['a consumer must be a function, not 1', () => queue.consume(ONE)],
     ["option 'onError' must be a function, not 1", () => consume({ onError: 1 })],
     ["option 'rate' must be an object { limit, interval }, not 1", () => consume({ rate: 1 })],

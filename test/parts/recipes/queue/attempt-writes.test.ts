@@ -154,17 +154,18 @@ test('a failure is counted although its write is too large, or its override refu
     `${held}, create ${override}`,
     `${held}, check ${override}, setData items/#1, ${unlocking}`,
   ]
-  for (const [attempts, codes, expected] of [
-    [2, ['DATA_TOO_LARGE'], [counting, 'setData items/#1 v0', `${held}, ${unlocking}`]],
-    [2, ['NO_AUTH'], [counting, ...UNLOCKING]],
-    [undefined, [], first],
-    [undefined, ['BAD_VERSION', 'BAD_VERSION'], [...first, ...UNLOCKING]],
-    [undefined, ['NO_NODE', 'NO_NODE'], [...first, counting]],
-    [undefined, ['QUOTA_EXCEEDED', 'NO_NODE'], [...first, 'in reserve', counting]],
+  const computed = (): number => 1000
+  for (const [retryDelay, codes, expected] of [
+    [1000, ['DATA_TOO_LARGE'], [counting, 'setData items/#1 v0', `${held}, ${unlocking}`]],
+    [1000, ['NO_AUTH'], [counting, ...UNLOCKING]],
+    [computed, [], first],
+    [computed, ['BAD_VERSION', 'BAD_VERSION'], [...first, ...UNLOCKING]],
+    [computed, ['NO_NODE', 'NO_NODE'], [...first, counting]],
+    [computed, ['QUOTA_EXCEEDED', 'NO_NODE'], [...first, 'in reserve', counting]],
   ] as const) {
     const [zk, item] = await locked(t)
     zk.reply([], ...codes.map((code) => failure(code)))
-    const plan = { rules: retryRules({ attempts }), onError: () => t.fail() }
+    const plan = { rules: retryRules({ retryDelay }), onError: () => t.fail() }
     await outcomeOf(storeFailure(item, 'bad', plan, (ops) => zk.session.multi(ops)))
     const sent = (await close(zk)).map((text) => (text.includes('-reserve') ? 'in reserve' : text))
     t.deepEqual(sent, [`${held}, create retries/#1 {"error":"bad","attempts":1}`, ...expected])

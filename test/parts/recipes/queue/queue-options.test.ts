@@ -75,24 +75,54 @@ test('`concurrency` items run at a time, and an abort waits for all of them', as
   t.is(itemNamesIn(sessions[0], '/jobs').length, 4)
 })
 
-test('after its timeout a consumer is told to stop, and the attempt fails even if it hangs', async (t) => {
+test('a job that has timed out counts as running until its function ends, or for a minute', async (t) => {
   const { world, sessions } = await scene(t)
-  const [one] = sessions
-  const queue = new Queue(one, '/jobs')
-  for (const item of ['hangs', 'quick']) await queue.put(item)
-  const items: QueueItem[] = []
+  const queue = new Queue(sessions[0], '/jobs')
+  for (const item of ['slow', 'hangs', 'quick']) await queue.put(item, { key: 'k' })
+  const [start, events] = [world.now, [] as string[]]
+  const note = (text: string): void =>
+    void events.push(`${Math.floor((world.now - start) / 1000)} s: ${text}`)
   const consumer = async (data: Buffer, item: QueueItem): Promise<void> => {
-    items.push(item)
+    note(`${String(data)} ${item.attempt}`)
+    if (item.attempt > 1 || String(data) === 'quick') return
     if (String(data) === 'hangs') await new Promise(() => undefined)
+    await world.advance(5000)
+    await item.requeue()
+    note(`${item.signal.aborted} ${item.held} ${String(await codeOf(item.done()))}`)
+    await world.advance(2000)
   }
-  t.is(await codeOf(queue.consume(consumer, { timeout: 500 })), 'ETIMEDOUT')
-  queue.consume(consumer, { timeout: 500, attempts: 2 }).catch(() => undefined)
-  await world.until(() => namesIn(one, '/jobs/dead').length === 1)
-  t.deepEqual(
-    items.map(({ data, signal }) => `${String(data)} ${signal.aborted}`),
-    ['hangs true', 'hangs true', 'quick false', 'hangs true'],
-  )
-  t.regex((await queue.deadLetters())[0]?.error ?? '', /timeout of 500 ms/)
+  const onError = (error: unknown): void => note((error as Error).name)
+  const options = { timeout: 1000, concurrency: 2, retryDelay: 0, onError }
+  for (const session of sessions)
+    new Queue(session, '/jobs').consume(consumer, options).catch(() => undefined)
+  await world.advance(70_000)
+  t.deepEqual(events, [
+    '0 s: slow 1',
+    '5 s: true false ETIMEDOUT',
+    '7 s: TimeoutError',
+    '7 s: slow 2',
+    '7 s: hangs 1',
+    '68 s: TimeoutError',
+    '68 s: hangs 2',
+    '68 s: quick 1',
+  ])
+})
+
+test('`concurrency` and a drain wait for the function of a job that has timed out', async (t) => {
+  const { world, sessions } = await scene(t)
+  const queue = new Queue(sessions[0], '/jobs')
+  for (const item of 'ab') await queue.put(item)
+  const events: string[] = []
+  const consumer = async (data: Buffer): Promise<void> => {
+    events.push(String(data))
+    await world.advance(3000)
+    events.push('end')
+  }
+  queue.consume(consumer, { timeout: 100, attempts: 1, onError: () => undefined }).catch(() => 0)
+  await world.advance(4000)
+  t.true(await sessions[0].drain())
+  t.deepEqual(events, ['a', 'end', 'b', 'end'])
+  t.like(await new Queue(sessions[1], '/jobs').counts(), { dead: 2 })
 })
 
 test('temporary items leave no znode behind, however they end', async (t) => {
@@ -134,11 +164,6 @@ test('wrong options of a queue are refused with their names', async (t) => {
     [/'concurrency'.*0/, () => queue.consume(consumer, { concurrency: 0 })],
     [/'timeout'.*NaN/, () => queue.consume(consumer, { timeout: Number.NaN })],
     [/'deaths'.*0/, () => queue.consume(consumer, { attempts: 1, deaths: 0 })],
-    [/'deaths' needs the option 'attempts'/, () => queue.consume(consumer, { deaths: 1 })],
-    [
-      /'coordinateFinalAttempts' needs the option 'attempts'/,
-      () => queue.consume(consumer, { coordinateFinalAttempts: true }),
-    ],
     [
       /'coordinateFinalAttempts'.*2000/,
       // @ts-expect-error -- not a boolean

@@ -1,6 +1,7 @@
 // `Queue`: both ways to take an item, at most once and at least once.
 import test from 'ava'
 import { Queue } from '../../../../lib/recipes/index.js'
+import { warningsLike } from '../../../support.js'
 import { codeOf, namesIn, reasonOf, scene, watchesOf } from '../support.js'
 import { itemNamesIn } from './item-kinds.js'
 
@@ -73,27 +74,29 @@ test('an item that is requeued keeps its position, or goes to the end', async (t
   t.is(rest.join(''), 'bca')
 })
 
-test('if a consumer throws, the item is unlocked and `consume` rejects with that error', async (t) => {
+test('by default `consume` warns of a failure, goes on, and tries the item five times', async (t) => {
   const { world, sessions } = await scene(t)
-  const queue = new Queue(sessions[0], '/queue')
-  const done: string[] = []
-  for (const item of ['a', 'b', 'bad', 'c']) await queue.put(item)
+  const warnings = warningsLike(t, /"\/indigestible"/)
+  const queue = new Queue(sessions[0], '/indigestible')
+  for (const item of ['bad', 'good']) await queue.put(item, { id: item })
+  const runs: string[] = []
   const consumer = (data: Buffer): void => {
-    if (String(data) === 'bad') throw new Error('indigestible')
-    done.push(String(data))
+    runs.push(String(data))
+    if (String(data) === 'bad') throw new Error('no')
   }
-  t.like(await reasonOf(queue.consume(consumer)), { message: 'indigestible' })
-  t.deepEqual(done, ['a', 'b'])
-  await world.advance(100)
-  t.is(itemNamesIn(sessions[0], '/queue').length, 2)
-  t.deepEqual(namesIn(sessions[0], '/queue/locks'), [])
   const abort = new AbortController()
-  const bad = await queue.takeLocked()
   const consuming = queue.consume(consumer, { signal: abort.signal })
-  await world.until(() => done.includes('c'))
+  await world.advance(16_000)
+  t.deepEqual(runs, ['bad', 'good', 'bad', 'bad', 'bad', 'bad'])
+  t.like(await queue.get('bad'), { state: 'dead', attempts: 5 })
+  t.deepEqual(
+    (await warnings()).map((warning) => warning.split(' (at ')[0]),
+    [1, 2, 3, 4, 5].map(
+      (n) => `an error in the queue "/indigestible" (attempt ${n}, id "bad"): no`,
+    ),
+  )
   abort.abort('enough')
   t.is(await reasonOf(consuming), 'enough')
-  await bad.done()
 })
 
 test('a consumer whose lease lapses loses the item before the next one has it', async (t) => {

@@ -1,5 +1,4 @@
-// `Queue.consume` with `attempts`: delays that grow, dead letters, and members of an earlier
-// release.
+// The retries of `Queue.consume`: delays that grow, and dead letters.
 import test from 'ava'
 import { Queue } from '../../../../lib/recipes/index.js'
 import type { ConsumeOptions, QueueItem } from '../../../../lib/recipes/index.js'
@@ -17,13 +16,16 @@ interface Attempt {
 function consume(session: Session, options: ConsumeOptions, now: () => number): Attempt[] {
   const attempts: Attempt[] = []
   new Queue(session, '/jobs')
-    .consume((data, { attempt }) => {
-      const item = String(data)
-      attempts.push({ item, number: attempt, at: now() })
-      // The consumer changes its copy of the data. The stored item must not change.
-      data.fill(0)
-      if (item.startsWith('bad')) throw new Error(`cannot do ${item}`)
-    }, options)
+    .consume(
+      (data, { attempt }) => {
+        const item = String(data)
+        attempts.push({ item, number: attempt, at: now() })
+        // The consumer changes its copy of the data. The stored item must not change.
+        data.fill(0)
+        if (item.startsWith('bad')) throw new Error(`cannot do ${item}`)
+      },
+      { onError: () => undefined, ...options },
+    )
     .catch(() => undefined)
   return attempts
 }
@@ -121,8 +123,7 @@ test('wrong options are refused with their names', async (t) => {
   for (const [pattern, options] of [
     [/'attempts'.*0/, { attempts: 0 }],
     [/'attempts'.*1.5/, { attempts: 1.5 }],
-    [/'retryDelay'.*-1/, { attempts: 2, retryDelay: -1 }],
-    [/needs the option 'attempts'/, { retryDelay: 10 }],
+    [/'retryDelay'.*-1/, { retryDelay: -1 }],
   ] as const) {
     const consuming = queue.consume(() => undefined, options)
     t.regex(String(await reasonOf(consuming)), pattern)

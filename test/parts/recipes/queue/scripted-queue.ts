@@ -45,6 +45,7 @@ export class ScriptedQueue extends ScriptedSession {
     const { create } = this
     Object.assign(this, {
       multi,
+      getQuota: async () => undefined,
       create: (...args: Parameters<typeof create>) => create(...args).then(() => args[0]),
       follow: (path: string, _: unknown, { onEvent }: Required<WatchCallbacks>) => {
         this.on(path, onEvent)

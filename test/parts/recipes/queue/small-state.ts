@@ -43,7 +43,7 @@ export function work(
   const { signal } = stopping
   const ended = queue
     .withResults()
-    .consume(job, { ...options, signal })
+    .consume(job, { onError: () => undefined, ...options, signal })
     .catch((error: unknown) => error)
   return async () => {
     stopping.abort()

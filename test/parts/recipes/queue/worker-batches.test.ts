@@ -145,7 +145,7 @@ test('a worker ends if it may not ask for a permit, and unlocks its item', async
   t.like(await queue.counts(), { waiting: 1, running: 0 })
 })
 
-test('after an expiry a worker resumes beside its lost job, or else reports its error', async (t) => {
+test('after an expiry a worker resumes beside its lost job, or else ends after it', async (t) => {
   const { world, zk } = await oneVoter(t)
   for (const resume of [true, false]) {
     const session = await zk.replica.openSession({ resume })
@@ -158,7 +158,7 @@ test('after an expiry a worker resumes beside its lost job, or else reports its 
     await world.advance(1000)
     t.is(runs, resume ? 2 : 1)
     lost.reject(failure('LOST'))
-    t.is(await outcomeOf(stop()), resume ? undefined : 'LOST')
+    t.is(await outcomeOf(stop()), resume ? undefined : 'SESSION_EXPIRED')
   }
 })
 
