@@ -24,7 +24,11 @@ if (isWorker) {
   if (number === '0') {
     for (let job = 0; job < JOBS; job += 1) await queue.put(String(job))
   }
-  await queue.consume((data, item) => work(String(data), item), { attempts: 3, retryDelay: 50 })
+  await queue.consume((data, item) => work(String(data), item), {
+    attempts: 3,
+    retryDelay: 50,
+    onError: (error) => say({ failed: String(error) }),
+  })
 } else {
   await Workers.run(import.meta.url, async (workers) => {
     await workers.until(

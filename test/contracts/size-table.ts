@@ -50,7 +50,7 @@ const EXEMPT = {
   'It changes or removes what another call has accepted, and brings no text of its own.': `
     Coordinator.{delete,deleteRecursive,removeQuota} Transaction.delete Barrier.{open,close} DoubleBarrier.{enter,leave}
     Counter.{add,set} LockBase.{acquire,tryAcquire,with} Lockable.{acquire,tryAcquire,with} WriteHandle.downgrade
-    Queue.{cancel,runNow,unschedule,pause,resume,retryAll,clear,take,takeLocked,items,[Symbol.asyncIterator]}
+    Queue.{cancel,runNow,unschedule,pause,resume,retryAll,clear,take,takeLocked}
     SharedQueue.{cancel,runNow,unschedule,pause,resume,retryAll,clear} QueueItem.{done,requeue}
     DeadLetter.{retry,delete} SharedDeadLetter.{retry,delete} Store.{touch,delete,clear} SharedStore.{touch,delete,clear}
     RateLimiter.{acquire,tryAcquire,refund,reset} SharedLimit.{refund,reset} Shared.requestRun requestRun

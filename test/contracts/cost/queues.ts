@@ -128,8 +128,6 @@ export async function queue(bench: Bench): Promise<void> {
   await one('QueueItem.progress', () => held.progress(1))
   await one('QueueItem.done', () => held.done())
   await one('Queue.take', () => jobs.take())
-  await one('Queue.items', () => jobs.items().next())
-  await one('Queue.[Symbol.asyncIterator]', () => jobs[Symbol.asyncIterator]().next())
   const disposed = await one('Queue.takeLocked', () => jobs.takeLocked())
   await one('QueueItem.[Symbol.asyncDispose]', () => disposed[Symbol.asyncDispose]())
   for (const options of [{}, { atEnd: true }, { delay: HOUR_MS }]) {

@@ -233,7 +233,7 @@ test('each call of a queue ends at its signal and at its timeout', async (t) => 
   const all = [
     ...calls(aborted),
     queue.deadLetters(aborted),
-    queue.items(aborted).next(),
+    queue.take(aborted),
     queue.consume(fail, aborted),
   ]
   await Promise.all(all.map((call) => t.throwsAsync(call, { is: reason })))

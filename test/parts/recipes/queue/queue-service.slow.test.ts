@@ -81,15 +81,11 @@ test('with `resume` every call goes on in the next session, and a locked item st
   at('/consumed')
     .consume((data) => void consumed.push(String(data)), { attempts: 1 })
     .catch(() => undefined)
-  const waiting = [
-    at('/taken').take(),
-    at('/locked').takeLocked(),
-    at('/loop').items().next(),
-  ] as const
+  const waiting = [at('/taken').take(), at('/locked').takeLocked()] as const
   await world.expire(zk.current)
-  await Promise.all(['/taken', '/locked', '/loop'].map((path) => at(path).put(path)))
-  const [taken, locked, next] = await Promise.all(waiting)
-  t.deepEqual([taken, locked.data, next.value].map(String), ['/taken', '/locked', '/loop'])
+  await Promise.all(['/taken', '/locked'].map((path) => at(path).put(path)))
+  const [taken, locked] = await Promise.all(waiting)
+  t.deepEqual([taken, locked.data].map(String), ['/taken', '/locked'])
   t.deepEqual([held.held, held.signal.aborted, held.session.state], [false, true, 'expired'])
   t.is(locked.session, zk.current)
   await letter?.retry()
@@ -134,7 +130,7 @@ test('with `resume` an aborted take rejects with its reason, also if its session
 test('a drain finishes the items in work and the puts, and takes no further item', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two] = sessions
-  const paths = ['/consumed', '/loop', '/locked']
+  const paths = ['/consumed', '/locked']
   for (const path of paths)
     for (const item of ['a', 'b']) await new PersistentQueue(one, path).put(item)
   const finished: string[] = []
@@ -144,38 +140,16 @@ test('a drain finishes the items in work and the puts, and takes no further item
     finished.push(name)
   }
   void new PersistentQueue(one, '/consumed').consume(() => work('consumed', 1000), { attempts: 1 })
-  const loop = async (): Promise<void> => {
-    for await (const _ of new PersistentQueue(one, '/loop')) await work('loop', 2000)
-  }
-  const ends = [codeOf(loop()), codeOf(new PersistentQueue(one, '/empty').take())]
+  const end = codeOf(new PersistentQueue(one, '/empty').take())
   const item = await new PersistentQueue(one, '/locked').takeLocked()
   void work('locked', 3000).then(() => item.bury('no'))
   await world.advance(100)
   void new PersistentQueue(one, '/new').put('last')
   t.true(await one.drain())
-  t.deepEqual(finished, ['consumed', 'loop', 'locked'])
-  t.deepEqual(await Promise.all(ends), ['SESSION_CLOSED', 'SESSION_CLOSED'])
+  t.deepEqual(finished, ['consumed', 'locked'])
+  t.is(await end, 'SESSION_CLOSED')
   await two.sync()
   for (const path of [...paths, '/new']) t.is(namesIn(two, `${path}/items`).length, 1)
-})
-
-test('a drain waits for the body of a loop whose item was in flight', async (t) => {
-  const { world, sessions } = await scene(t)
-  const [one] = sessions
-  const queue = new PersistentQueue(one, '/jobs')
-  await queue.put('a')
-  const finished: string[] = []
-  const loop = async (): Promise<void> => {
-    for await (const data of queue) {
-      await world.advance(1000)
-      finished.push(String(data))
-    }
-  }
-  const end = codeOf(loop())
-  await world.advance(0.01)
-  t.true(await one.drain())
-  t.deepEqual(finished, ['a'])
-  t.is(await end, 'SESSION_CLOSED')
 })
 
 test('with `resume` a consumer that outlasts its session occupies only its own place', async (t) => {

@@ -14,10 +14,7 @@ test('items come by priority, then in the order in which they were put', async (
   await queue.put('b', { priority: 1 })
   await queue.put('e', { priority: 9999 })
   const taken: string[] = []
-  for await (const data of queue) {
-    taken.push(String(data))
-    if (taken.length === 5) break
-  }
+  while (taken.length < 5) taken.push(String(await queue.take()))
   t.is(taken.join(''), 'abcde')
   t.deepEqual(itemNamesIn(sessions[0], '/a/queue'), [])
   t.is(await codeOf(queue.put('x', { priority: 10_000 })), 'BAD_ARGUMENTS')
@@ -63,10 +60,11 @@ test('an item that is requeued keeps its position, or goes to the end', async (t
   for (const item of ['a', 'b', 'c']) await queue.put(item)
   const a = await queue.takeLocked()
   await a.requeue()
-  {
+  const throwing = async (): Promise<never> => {
     await using again = await queue.takeLocked()
-    t.is(String(again.data), 'a')
+    throw new Error(String(again.data))
   }
+  await t.throwsAsync(throwing, { message: 'a' })
   const last = await queue.takeLocked()
   await last.requeue({ atEnd: true })
   const rest: string[] = []

@@ -225,12 +225,9 @@ test('a shutdown can name each call of a queue that it waits for', async (t) => 
   const item = await queue.takeLocked()
   t.deepEqual(zk.jobs.names, [`the item ${path}`])
   await item[Symbol.asyncDispose]()
-  const loop = queue[Symbol.asyncIterator]()
-  const next = loop.next()
+  const taking = queue.take()
   t.true(zk.jobs.names.includes('a take from /q'))
-  await next
-  t.deepEqual(zk.jobs.names, ['a loop over /q'])
-  await loop.return(undefined as never)
+  await taking
   const stop = work(queue, fail)
   await world.advance(50)
   t.deepEqual(zk.jobs.names, ['the consumer of /q'])
