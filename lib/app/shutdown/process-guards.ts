@@ -16,15 +16,21 @@ const isClosed = (error: unknown): boolean => codeOf(error) === 'SESSION_CLOSED'
 
 /**
  * Keeps the errors of closed sessions from the program's listeners for uncaught errors, because
- * many of those exit, before the last backup. Call it after the jobs, since signal-exit puts its
- * own `process.emit` back whenever its last hook is removed.
+ * many of those exit, before the last backup. Each function that is assigned to `process.emit` is
+ * guarded too, since signal-exit assigns its own whenever a job adds or removes a hook.
  */
 export function hideClosedSessions(): void {
-  const emit: unknown = Reflect.get(process, 'emit')
-  Reflect.set(process, 'emit', (...args: unknown[]): unknown => {
-    const isUncaught = args[0] === 'uncaughtException' || args[0] === 'unhandledRejection'
-    return (isUncaught && isClosed(args[1])) || Reflect.apply(emit as () => boolean, process, args)
-  })
+  let guarded: unknown
+  const set = (emit: unknown): void => {
+    guarded = (...args: unknown[]): unknown => {
+      const isUncaught = args[0] === 'uncaughtException' || args[0] === 'unhandledRejection'
+      return (
+        (isUncaught && isClosed(args[1])) || Reflect.apply(emit as () => boolean, process, args)
+      )
+    }
+  }
+  set(Reflect.get(process, 'emit'))
+  Reflect.defineProperty(process, 'emit', { get: () => guarded, set, configurable: true })
 }
 
 /**

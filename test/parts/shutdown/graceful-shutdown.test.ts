@@ -312,6 +312,22 @@ test.serial('only the use of a closed session is no failure', (t) => {
   t.deepEqual(failures, [other])
 })
 
+test.serial('no listener hears of a closed session, even if a library replaces emit', async (t) => {
+  const [fake, heard] = [new FakeProcess(t), [] as unknown[]]
+  const original: unknown = Reflect.get(process, 'emit')
+  process.on('uncaughtException', ({ message }) => heard.push(message))
+  gracefulShutdown(sessionWith({ drain: () => NEVER }))()
+  await fake.advance()
+  const found = process.emit.bind(process)
+  const wrapper = (...args: Parameters<typeof found>) => (heard.push('wrapper'), found(...args))
+  for (const emit of [wrapper, original]) {
+    Reflect.set(process, 'emit', emit)
+    for (const code of ['SESSION_CLOSED', 'OTHER'])
+      process.emit('uncaughtException', errorWith(code))
+  }
+  t.deepEqual(heard, ['wrapper', 'OTHER', 'OTHER'])
+})
+
 test.serial('a rejection is a failure only where Bun would exit because of it', (t) => {
   for (const [versions, flag, expected] of [
     [{ bun: '1' }, '-b', [1]],
