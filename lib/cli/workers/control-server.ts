@@ -155,16 +155,15 @@ async function carryOut(
   } catch (error) {
     const { code, message } = failureOf(error)
     output.note(`the ${command} has failed: ${message.replace(/:?\n.*/s, '')}`)
-    // After a stop that has not ended well, the change itself is complete. A later change decides
-    // for itself.
-    const isIdle = !supervisor.isClosing && !supervisor.isChanging
-    const isBroken = hasLaunched && isIdle && !(error instanceof FailedStops)
+    // After a stop that has not ended well, the change itself is complete.
+    const isBroken = hasLaunched && !supervisor.isClosing && !(error instanceof FailedStops)
     if (command === 'reload' && isBroken)
       tell(
         'the reload has stopped, and the log of vivarium start has the new process’s output. Repair or roll back the files and reload again, because a worker that crashes is restarted from them',
       )
     const directory = supervisor.data.find(({ isDirectory }) => isDirectory)?.place
-    if (isBroken && directory !== undefined) {
+    // The process of a later change may be using that database.
+    if (isBroken && !supervisor.isChanging && directory !== undefined) {
       await cleanUpDisk(directory, since, exec).catch((reason: unknown) =>
         output.note(`the database of a failed process stays for the next one: ${reasonOf(reason)}`),
       )

@@ -210,9 +210,15 @@ onUnix(
     const advice =
       'note: the reload has stopped, and the log of vivarium start has the new process’s output. Repair or roll back the files and reload again, because a worker that crashes is restarted from them'
     const code = 'WORKER_FAILED'
-    for (const notes of [['note: worker 1: process 3 is starting', advice], []]) {
+    const launched = ['note: worker 1: process 3 is starting', advice]
+    for (const [notes, isChanging] of [
+      [launched, false],
+      [launched, true],
+      [[], false],
+    ] as const) {
       const dir = temporaryDirectory(t)
       const log = primary(t, dir, 'app', {
+        supervisor: { isChanging },
         restart: (_, launch) => {
           if (notes.length > 0) launch()
           throw Object.assign(new Error('why'), { code })
