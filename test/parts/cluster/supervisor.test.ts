@@ -268,6 +268,19 @@ test.serial('a leak shows, and its restart stays on record through reloads', asy
   t.like(health(), { pid: 3, restarts: 1, lastRestart, memoryGrowthBytes: 0, problem: null })
 })
 
+test.serial('the memory limit waits ten seconds after a start, and after a failure', async (t) => {
+  const { world, first, said } = await started({ maxMemory: 2 ** 29 })
+  first().says = { residentBytes: 2 ** 30 }
+  world.link = 'cannot be launched'
+  const attempts = () => said().filter((text) => text.includes('is replaced')).length
+  for (const count of [1, 2]) {
+    await world.advance(count * 10_000 - 1 - world.now())
+    t.is(attempts(), count - 1)
+    await world.advance(1000)
+    t.is(attempts(), count)
+  }
+})
+
 test.serial('each hang causes one warning, and its end a note', async (t) => {
   const { world, said, first } = await started()
   for (const ms of [9000, 20_000, 20_000]) {
