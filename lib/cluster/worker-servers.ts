@@ -7,6 +7,7 @@ import cluster from 'node:cluster'
 import { subscribe } from 'node:diagnostics_channel'
 import { errorMonitor } from 'node:events'
 import type { Server } from 'node:net'
+import { countOf } from '../app/shutdown/connections.js'
 import { isHttp, Requests } from '../app/shutdown/requests.js'
 import { portName } from './offers.js'
 import { protectSocket } from './worker-sockets.js'
@@ -31,12 +32,17 @@ export class WorkerServers extends Requests {
   /** No other worker can take their connections, and a running job may still use them. */
   readonly #staysOpen = new WeakSet<Server>()
   readonly #onClose: () => void
+  readonly #jobsEnded: () => Promise<unknown>
   #hasSeenListen = false
 
-  /** @param onClose Called when a server has closed, before the callback of its `close`. */
-  constructor(onClose: () => void) {
+  /**
+   * @param onClose Called when a server has closed, before the callback of its `close`.
+   * @param jobsEnded Resolves when the jobs that are running now have ended.
+   */
+  constructor(onClose: () => void, jobsEnded: () => Promise<unknown>) {
     super(undefined, { closesSockets: true })
     this.#onClose = onClose
+    this.#jobsEnded = jobsEnded
     subscribe(LISTEN, (message) => this.#onListen(message as Listen))
   }
 
@@ -60,11 +66,23 @@ export class WorkerServers extends Requests {
     const others = [...this.#open.keys()].filter((each) =>
       isHttp(each) ? hasOwnClose(each) : !this.#staysOpen.has(each),
     )
-    const closed = others.map((server) => {
-      this.delete(server)
-      return new Promise((resolve) => server.once('close', resolve).close())
-    })
+    const closed = others.map((server) => this.#closeWhole(server))
     await Promise.all([super.close(onError), ...closed, this.#closeHidden()])
+    const exclusive = [...this.#open.keys()].filter((each) => this.#staysOpen.has(each))
+    await Promise.all(exclusive.map((server) => this.#closeAfterJobs(server)))
+  }
+
+  /** Resolves when the last connection has ended. */
+  async #closeWhole(server: Server): Promise<void> {
+    this.delete(server)
+    await new Promise((resolve) => server.once('close', resolve).close())
+  }
+
+  /** A server without connections, such as a replica's liveness socket, is open until the exit. */
+  async #closeAfterJobs(server: Server): Promise<void> {
+    if ((await countOf(server)) === 0) return
+    await this.#jobsEnded()
+    if (this.#open.has(server)) await this.#closeWhole(server)
   }
 
   /**
@@ -92,7 +110,7 @@ export class WorkerServers extends Requests {
       // The callback of `listen` may call `ready`, so this listener must come first.
       for (const event of events) server.prependListener(event, onSettled)
     })
-    this.#listens.add(settled)
+    if (!isBadPort(options.port)) this.#listens.add(settled)
   }
 
   #onListening(server: Server, { port, exclusive, reusePort }: Listen['options']): void {
@@ -113,6 +131,18 @@ export class WorkerServers extends Requests {
     })
     if (isHttp(server)) this.add(server)
   }
+}
+
+/** `listen` throws for such a port, after it has published the call, and emits no event. */
+function isBadPort(port: unknown): boolean {
+  if (port === undefined || port === null) return false
+  const number = typeof port === 'string' && port.trim() !== '' ? Number(port) : port
+  return !(
+    typeof number === 'number' &&
+    Number.isInteger(number) &&
+    number >= 0 &&
+    number < 2 ** 16
+  )
 }
 
 /** True if the program has replaced `close`, for example to end its WebSockets. */

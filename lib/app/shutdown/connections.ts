@@ -153,7 +153,7 @@ function endpointsOf({ localPort, remoteAddress, remotePort }: Socket): string {
 }
 
 /** Other runtimes than Node may lack the method, or throw. */
-async function countOf(server: Server): Promise<number> {
+export async function countOf(server: Server): Promise<number> {
   const found = await new Promise<number>((resolve) => {
     server.getConnections((error, count) => resolve(error ? 0 : count))
   }).catch(ignoring('count the connections of a server'))

@@ -14,6 +14,7 @@ import type { Order, ServiceState, WorkerMessage } from '../../../lib/cluster/me
 import { ready } from '../../../lib/cluster/ready.js'
 import { reportOf } from '../../../lib/cluster/report.js'
 import { PROTOCOL_RANGE } from '../../../lib/core/protocol/upgrade.js'
+import { performance } from '../../../lib/shell/time/real-time.js'
 import { fakeServer } from '../shutdown/fake-servers.js'
 
 const STATUS = {
@@ -181,6 +182,55 @@ test.serial('ready waits for the listen calls before it, and is sent once', asyn
   const data = [{ place: 'a:2181', isDirectory: false }]
   t.like(announced(), [{ names: ['port 80', 'a consumer'], data }, undefined])
   t.is(announced()[0]?.names.length, 2)
+})
+
+test.serial('ready does not wait for a listen that has thrown because of its port', async (t) => {
+  for (const [port, isAwaited] of [
+    ...[65_536, -1, 1.5, NaN, '', 'http'].map((bad) => [bad, false]),
+    ...[65_535, 0, '80', undefined].map((good) => [good, true]),
+  ]) {
+    const fake = await preload(t)
+    channel(LISTEN).publish({ server: fakeServer(), options: { port } })
+    ready()
+    t.is(
+      fake.messages.every(({ act }) => act !== 'ready'),
+      isAwaited === true,
+      `port ${port}`,
+    )
+  }
+})
+
+test.serial('only on Bun does a worker itself offer its shared addresses', async (t) => {
+  for (const [versions, names] of [
+    [{ bun: '1' }, ['port 80', 'the socket \0web']],
+    [{}, []],
+  ] as const) {
+    const fake = await preload(t)
+    replace(t, process, 'versions', versions)
+    fake.listen(fakeServer(), { port: 80 })
+    fake.listen(Object.assign(fakeServer(), { address: () => '\0web' }))
+    ready()
+    t.deepEqual(fake.messages.at(-1), { cmd: COMMAND, act: 'ready', offers: { names, data: [] } })
+  }
+})
+
+test.serial('a worker reports the longest delay of the last ten seconds', async (t) => {
+  const fake = await preload(t)
+  const delays = []
+  let lateMs = 0
+  replace(t, performance, 'now', () => fake.now + lateMs)
+  for (const [blockedMs, thenMs] of [
+    [3000, 2000],
+    [500, 7000],
+    [0, 2000],
+    [0, 3000],
+  ] as const) {
+    await fake.advance(200)
+    lateMs += blockedMs
+    await fake.advance(thenMs)
+    delays.push(fake.report?.delayMs)
+  }
+  t.deepEqual(delays, [3000, 3000, 500, 0])
 })
 
 test.serial('a worker reports its memory, and a fatal exception', async (t) => {

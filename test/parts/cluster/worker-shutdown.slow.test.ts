@@ -110,12 +110,15 @@ test.serial(
       socket.resume().write('c')
     })
     await listen(server, port + 1)
+    const late = (socket) => until(() => zk.draining).then(() => delay(1200)).then(() => socket.end('f'))
+    net.createServer((socket) => (socket.resume().write('e'), late(socket))).listen({ port: port + 2, host, exclusive: true })
     ready()`,
     )
-    const sockets = [send(t, port), send(t, port + 1, 'Connection: Upgrade\r\nUpgrade: a\r\n')]
+    const upgrade = 'Connection: Upgrade\r\nUpgrade: a\r\n'
+    const sockets = [send(t, port), send(t, port + 1, upgrade), send(t, port + 2)]
     await Promise.all(sockets.map((socket) => once(socket, 'readable')))
     const [answers] = await Promise.all([Promise.all(sockets.map(text)), workers.close()])
-    t.deepEqual(answers, ['ab', 'cd'])
+    t.deepEqual(answers, ['ab', 'cd', 'ef'])
   },
 )
 
@@ -156,9 +159,10 @@ test.serial('gateways do not hold up the shutdown, and an unshared one serves jo
     const shared = await open()
     await serve(shared, { port, host })
     const own = await serve(shared, { port: 0, host, sharePort: false })
+    await connect(host + ':' + own.port)
     void shared.lock('a', async () => {
       ready()
-      await until(() => shared.zk.draining)
+      await until(() => shared.zk.draining).then(() => delay(600))
       const client = await connect(host + ':' + own.port)
       note((await client.getData('/greeting')).data)
     })`,
