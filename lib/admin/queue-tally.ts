@@ -122,9 +122,10 @@ export class QueueTally {
     tally.oldestAgeMs = Math.max(tally.oldestAgeMs ?? 0, ageMs - item.delayMs)
   }
 
-  /** True if the item awaits a retry, and has no lock. */
+  /** True if the item backs off after a failure or a crash, and has no lock. */
   isRetrying(queue: string, name: string, znode: ZnodeEntry): boolean {
-    const item = znode.version === 0 ? undefined : parseItemName(name)
+    const mayWait = znode.version > 0 || !this.retryTimesOf(queue).isEmpty
+    const item = mayWait ? parseItemName(name) : undefined
     if (item?.delayMs !== 0 || this.#znodes.get(pathIn(queue, LOCKS, name))) return false
     const dueAt = this.retryTimesOf(queue).dueAtOf(item, znode)
     return stateOf(undefined, dueAt, this.#now) === 'delayed'

@@ -160,9 +160,9 @@ export interface ConsumeOptions<Delay = number> extends RequestOptions, RetryOpt
    */
   readonly keepCompleted?: KeepCompleted | undefined
   /**
-   * Called for each failed attempt, and when crashes (the option `deaths`) have made an item a dead
-   * letter. It also gets `NO_RESULT` if a result cannot be kept, and the errors of a `retryDelay`
-   * function. By default, a process warning is emitted.
+   * Called for each failed attempt, and when crashes (the option `deaths`) have made an item back
+   * off or become a dead letter. It also gets `NO_RESULT` if a result cannot be kept, and the
+   * errors of a `retryDelay` function. By default, a process warning is emitted.
    */
   readonly onError?: ((error: unknown, item: QueueItem<Coordinator>) => void) | undefined
 }
@@ -175,7 +175,6 @@ export const CONSUME_OPTIONS: OptionSet<ConsumeOptions> = {
   attempts: true,
   retryDelay: true,
   deaths: true,
-  coordinateFinalAttempts: true,
   concurrency: true,
   timeout: true,
   rate: true,

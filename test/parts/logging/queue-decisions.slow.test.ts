@@ -166,21 +166,18 @@ test.serial('a worker logs the crashes of its jobs and the errors that stop it',
     ['b', ''],
   ] as const)
     await zk.createPath(`${(await queue.put('', { id }))!.replace('items', 'begun')}@1`, data)
+  const suspect = (await queue.put('', { id: 'c' }))!.replace('items', 'begun')
+  for (const session of [1, 2]) await zk.createPath(`${suspect}@${session}`, 'ceded')
   const stop = work(queue, (_, { path }) => zk.delete(path), { attempts: 1, deaths: 1 })
   await world.advance(200)
   await stop()
   for (const text of ['first', 'second']) await queue.put(text)
-  // No job starts after the first has failed.
-  const failLater = (data: Buffer) => zk.sync().then(() => fail(data))
-  await t.throwsAsync(queue.consume(failLater, { concurrency: 2 }), { message: 'first' })
   await zk.setQuota('/q', { hardCount: 1 })
   await t.throwsAsync(queue.consume(fail))
   for (const text of [
     "job 'a' is given up: 1 process has died while processing this item",
-    "job 'b' waits for its turn to run alone, after 1 crashes",
-    "job 'b' runs alone",
+    "job 'c' backs off: 2 processes have died while processing this item, so it waits until",
     'the result of a job was not stored: NO_NODE',
-    'a stopping consumer has a further error: Error',
     'jobs wait for space for their locks: QUOTA_EXCEEDED',
     'a consumer stops (QUOTA_EXCEEDED)',
   ])

@@ -34,30 +34,6 @@ inBoth(test, 'work tries an item five times, reports each error, and goes on', a
   t.deepEqual(await two.queue('a/b').counts(), { waiting: 0, running: 0, delayed: 1, dead: 0 })
 })
 
-inBoth(
-  test,
-  'work starts a job beside a final attempt only with coordinateFinalAttempts',
-  async (t, scene) => {
-    const { world, one, two } = scene
-    const started: string[] = []
-    for (const coordinateFinalAttempts of [undefined, true]) {
-      const queue = one.queue(`overlap-${coordinateFinalAttempts}`)
-      const path = await new Queue(two.zk, queue.path).put('"suspect"')
-      await two.zk.createPath(`${path!.replace('temporary', 'begun')}@1`, '')
-      await queue.put('fresh')
-      const job = (name: unknown): Promise<void> => (
-        started.push(String(name)),
-        world.advance(8000)
-      )
-      queue.work(job, { deaths: 2, concurrency: 2, coordinateFinalAttempts })
-      await world.advance(5000)
-      t.deepEqual(started.splice(0), coordinateFinalAttempts ? ['suspect', 'fresh'] : ['suspect'])
-      await world.advance(15_000)
-      started.length = 0
-    }
-  },
-)
-
 inBoth(test, 'all background work goes on after an expiry', async (t, scene) => {
   const { world, one, two, expire } = scene
   const seen = new Set<string>()

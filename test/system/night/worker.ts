@@ -72,7 +72,7 @@ queue.work(
     await tell({ kind, key: job.key, step: job.step, atMs: nowMs() })
     if (kind === 'failed') throw DOWN
   },
-  { concurrency: CONCURRENCY, attempts: 100, retryDelay },
+  { concurrency: CONCURRENCY, attempts: 100, deaths: Infinity, retryDelay },
 )
 
 /** Resolves with false after an error. */

@@ -33,7 +33,7 @@ const server = createServer((request, response) => {
 const { SHUTDOWN_MS } = process.env
 gracefulShutdown(opening, { server, timeout: SHUTDOWN_MS ? Number(SHUTDOWN_MS) : undefined })
 const jobs = (await opening).queue<string>('jobs')
-jobs.work(runJob, { concurrency: 8 })
+jobs.work(runJob, { concurrency: 8, deaths: Infinity })
 
 server.listen(Number(port), '127.0.0.1', () => {
   note('listening', process.pid)

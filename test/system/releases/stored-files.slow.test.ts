@@ -219,16 +219,20 @@ for (const version of ['0.8.0', '0.9.0'])
   })
 
 test.serial(
-  '0.9.0: a final attempt that has ceded makes no dead letter, and keeps no turn',
+  '0.9.0: the crash of an attempt that has ceded counts, and makes no dead letter',
   async (t) => {
     const zk = await restored(t, '0.9.0/final-attempt.backup')
     const records = zk.getChildrenSync('/jobs/begun').children
     t.true(records.some((name) => String(zk.getDataSync(`/jobs/begun/${name}`).data) === 'ceded'))
     const jobs = new Queue(zk, '/jobs')
     const ran: string[] = []
-    void jobs.consume((data) => void ran.push(String(data)), { attempts: 1, deaths: 2 })
-    await eventually('both jobs have run', () => ran.length === 2)
-    t.deepEqual(ran.toSorted(), ['later', 'suspect'])
+    void jobs.consume((data) => void ran.push(String(data)), { deaths: 2, onError() {} })
+    await eventually('the other job has run', () => ran.length > 0)
+    t.deepEqual(ran, ['later'])
+    t.like((await jobs.list('delayed').next()).value, {
+      data: Buffer.from('suspect'),
+      error: '2 processes have died while processing this item',
+    })
     jobs.close()
   },
 )

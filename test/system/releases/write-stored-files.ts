@@ -119,22 +119,19 @@ async function writeRunningJobs(): Promise<void> {
   await zk.close()
 }
 
-/** Makes a backup during a final attempt that has the turn, and has let another job start. */
-async function writeFinalAttempt(): Promise<void> {
-  await using zk = await join({ dir: pathOf(work, 'final') })
+/** Makes a backup while a job backs off after two crashes. */
+async function writeCrashBackoff(): Promise<void> {
+  await using zk = await join({ dir: pathOf(work, 'crashes') })
   const jobs = new Queue(zk, '/jobs')
-  const suspect = await jobs.put('suspect')
-  // The delivery record of an earlier crash.
-  await zk.createPath(`${suspect!.replace('temporary', 'begun')}@1`, '')
-  await jobs.put('later')
-  let running = 0
-  const run = (): Promise<never> => new Promise(() => (running += 1))
-  const options = { concurrency: 2, attempts: 1, deaths: 2, coordinateFinalAttempts: true }
-  void jobs.consume(run, options).catch(() => undefined)
-  await eventually('both jobs run', () => running === 2)
-  if (zk.existsSync('/zookeeper/final-attempts')?.numChildren !== 1)
-    throw new Error('the final attempt has no turn')
-  await backup(zk, pathOf(output, 'final-attempt.backup'))
+  const suspect = await jobs.put('suspect', { id: 'suspect' })
+  // The delivery records of earlier crashes.
+  for (const id of [1, 2])
+    await zk.createPath(`${suspect!.replace('temporary', 'begun')}@${id}`, '')
+  await new Promise(
+    (resolve) => void jobs.consume(() => undefined, { onError: resolve }).catch(() => undefined),
+  )
+  await eventually('the job backs off', async () => (await jobs.counts()).delayed === 1)
+  await backup(zk, pathOf(output, 'crash-backoff.backup'))
   await zk.close()
 }
 
@@ -251,7 +248,7 @@ try {
   storeDirectory(byHand, 'restored-by-hand')
   cpSync(archive, pathOf(output, 'archive'), { recursive: true })
   await writeRunningJobs()
-  await writeFinalAttempt()
+  await writeCrashBackoff()
   await writeAtZooKeeper()
 } finally {
   rmSync(work, { recursive: true, force: true })

@@ -110,7 +110,7 @@ export class Endless {
         if (attempt === 1 && Number(data) % 5 === 0) throw new Error('the first attempt fails')
         this.#journal.note('done', String(data))
       },
-      { attempts: 5, retryDelay: 200, concurrency: 2 },
+      { attempts: 5, deaths: Infinity, retryDelay: 200, concurrency: 2 },
     )
   }
 

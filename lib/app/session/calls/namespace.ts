@@ -157,6 +157,11 @@ export class Namespace implements WatchOwner, Requester {
     return acceptsWills(this.core.localState.tree, this.toTreePath(folder))
   }
 
+  /** Iterates over the paths of a replica's whole tree. */
+  treePaths(): Iterable<string> {
+    return this.core.localState.tree.znodes.keys()
+  }
+
   /** Returns the namespace of a subtree of this one. */
   below(path: unknown): Namespace {
     const prefix = this.toTreePath(path)

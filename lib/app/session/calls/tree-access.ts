@@ -63,6 +63,9 @@ export interface TreeAccess extends StatReader {
    */
   acceptsWills?(folder: string): boolean
 
+  /** Iterates over the paths of the whole tree, whatever their ACLs. Clients lack it. */
+  treePaths?(): Iterable<string>
+
   /** Tells whether the znode exists, whatever its ACL; `undefined` if only a request can tell. */
   has(path: string): boolean | undefined
 

@@ -6,7 +6,7 @@
  *
  * A batch may offer *spare* items besides the wanted number, and the leader grants the first locks
  * that succeed. So a consumer does not lose a round trip when another process is faster. retries.ts
- * has the rules for failures and crashes.
+ * has the rules for failures, and crashes.ts those for crashes.
  */
 // oxlint-disable max-lines -- one state machine
 import { codeOf } from '../../../core/base/kind.js'
@@ -27,10 +27,8 @@ import type { Job } from './job-call.js'
 import { JobThrottle } from './job-throttle.js'
 import type { JobRate } from './job-throttle.js'
 import { multiInFolders } from '../znodes/queue-folders.js'
-import { Admission, RunningItems } from './admission.js'
-import type { Run } from './admission.js'
-import { FinalAttempt } from './final-attempt.js'
-import type { Start } from './final-attempt.js'
+import { RunningItems } from './running-items.js'
+import { judgeCrashes } from './crashes.js'
 import { compareEntries, priorityOf } from '../index/index-entry.js'
 import type { IndexEntry } from '../index/index-entry.js'
 import type { LateResults } from './late-results.js'
@@ -41,9 +39,8 @@ import type { QueueIndex, Waiter } from '../index/queue-index.js'
 import { completionOf } from '../dequeuing/locked-item.js'
 import type { AttemptListener, QueueItem } from '../dequeuing/queue-item.js'
 import { lockItems } from '../dequeuing/dequeue.js'
-import { deadLetterReason, fetchCrashes, isFinalAttempt, storeFailure } from './retries.js'
+import { storeFailure } from './retries.js'
 import type { RetryRules } from './retries.js'
-import { Turns } from './turns.js'
 import { log, logJob, logQueue } from '../queue-log.js'
 import { withoutRecord } from '../outcomes/result-writer.js'
 import type { Complete, ResultWriter } from '../outcomes/result-writer.js'
@@ -111,7 +108,6 @@ export class ConsumeLoop {
    * until its result is sent.
    */
   readonly #running: RunningItems
-  readonly #admission: Admission
   readonly #throttle: JobThrottle | undefined
   /** The batches and items that the end of this loop waits for. */
   readonly #tasks = new RunningItems()
@@ -152,7 +148,6 @@ export class ConsumeLoop {
     this.#plan = plan
     this.#running = running
     this.#index = indexOf(session, plan.queue)
-    this.#admission = Admission.of(session, plan.queue)
     this.#throttle =
       plan.rate && new JobThrottle(session, plan.queue, plan.rate, this.#waitForItems)
   }
@@ -174,7 +169,6 @@ export class ConsumeLoop {
       ...signals.map((signal) => onAbort(signal, () => ending.abort(signal.reason))),
       index.retries.addConsumer(rules.delayMs),
       session.jobs.begin({ name: `the consumer of ${queue}`, isStandby: true, onClose }),
-      this.#admission.calls.add(),
       index.use(),
     ]
     if (log.isEnabled)
@@ -189,17 +183,11 @@ export class ConsumeLoop {
     if (this.#plan.showsPresence) showPresence(session, queue, ending.signal)
     const { onEnd } = this.#waiter
     // The index reports the end of the session only while this loop waits for an item.
-    waitFor(session, () => undefined, { signal: ending.signal }).catch(async (reason: unknown) => {
-      // A final attempt in the next session would not wait for the jobs of this one.
-      if (resumes && session.state === 'expired') await this.#admission.none()
-      onEnd(reason)
-    })
+    waitFor(session, () => undefined, { signal: ending.signal }).catch(onEnd)
     if (keepDead) trimDeadLetters(session, queue, keepDead, ending.signal).catch(onEnd)
     if (keepCompleted) trimCompleted(session, queue, keepCompleted, ending.signal).catch(onEnd)
     const stopSchedules = this.#plan.runSchedules(index)
-    this.#admission.capacities.add(this.#hasCapacity)
-    const counters = [this.#running, this.#admission]
-    for (const { listeners } of counters) listeners.add(this.#waitForItems)
+    this.#running.listeners.add(this.#waitForItems)
     await new Promise<void>((resolve) => {
       onAbort(ending.signal, resolve)
       this.#waitForItems()
@@ -217,8 +205,7 @@ export class ConsumeLoop {
     index.stopWaiting(this.#waiter)
     stopSchedules()
     this.#throttle?.close()
-    for (const { listeners } of counters) listeners.delete(this.#waitForItems)
-    this.#admission.capacities.delete(this.#hasCapacity)
+    this.#running.listeners.delete(this.#waitForItems)
     if (!resumes || session.state !== 'expired') await this.#tasks.none()
     for (const stop of stops) stop()
     throw this.#failure === undefined ? ending.signal.reason : this.#failure.error
@@ -226,16 +213,10 @@ export class ConsumeLoop {
 
   /** The number of further items that may start. */
   get #capacity(): number {
-    return this.#admission.isReserved ? 0 : this.#unreservedCapacity
-  }
-
-  get #unreservedCapacity(): number {
     if (this.#ending.signal.aborted) return 0
     const capacity = this.#plan.concurrency - this.#running.count
     return Math.min(capacity, this.#throttle?.capacity ?? capacity)
   }
-
-  readonly #hasCapacity = (): boolean => this.#unreservedCapacity > 0
 
   /** Asks the index to call back when an item is free, if there is capacity for one. */
   readonly #waitForItems = (): void => {
@@ -309,29 +290,20 @@ export class ConsumeLoop {
     else this.#session.clock.afterTurn(send)
   }
 
-  /**
-   * Sends the collected results, and locks the next items. The batch stops before an item whose
-   * final attempt is due.
-   */
+  /** Sends the collected results, and locks the next items. */
   #send(): void {
     this.#session.scope.held.release(this.#sendWrites)
     const [writes, leaving, ended] = [this.#writes.splice(0), this.#leaving.splice(0), this.#ended]
     this.#ended = 0
-    if (ended > 0) this.#releaseCapacity(ended)
+    if (ended > 0) this.#running.end(ended)
     this.#index.stopWaiting(this.#waiter)
     const capacity = Math.min(this.#capacity, this.#index.share, WANTED_MAX)
     const spare = Math.min(Math.round(this.#spare), 4 * capacity + 8)
     const entries = capacity > 0 ? this.#index.firstFree(capacity + spare, leaving) : []
     const claims = entries.map((entry) => new Claim(this.#index, entry))
-    const { rules } = this.#plan
-    const at = claims.findIndex((claim) => isFinalAttempt(rules, claim.crashRecords))
-    const rest = at < 0 ? undefined : claims.splice(at)
     if (claims.length > 0)
       this.#start(this.#lock(claims, Math.min(capacity, claims.length), writes))
-    else {
-      if (writes.length > 0) void sendBatch(this.#session, writes)
-      if (rest) this.#startFinalAttempts(rules, rest)
-    }
+    else if (writes.length > 0) void sendBatch(this.#session, writes)
     if (log.isEnabled) this.#logConcurrency()
     this.#waitForItems()
   }
@@ -344,52 +316,16 @@ export class ConsumeLoop {
     this.#hasLoggedLimit = isAtLimit
   }
 
-  #releaseCapacity(count: number): void {
-    this.#running.end(count)
-    this.#admission.end(count)
-  }
-
-  /** Starts the final attempts among the first claims. While they wait, they use no capacity. */
-  #startFinalAttempts(rules: RetryRules, claims: readonly Claim[]): void {
-    // The index learns of the end only later. Until then, each attempt would end at once and offer
-    // its item again, without ever returning to the event loop.
-    const { endReason } = this.#session
-    if (endReason !== undefined) return this.#ending.abort(endReason)
-    const worker = {
-      rules,
-      admission: this.#admission,
-      turns: Turns.of(this.#session),
-      signal: this.#ending.signal,
-      hasCapacity: this.#hasCapacity,
-      start: (claim: Claim, how: Start) => this.#lock([claim], 1, [], how),
-    }
-    for (const claim of claims) {
-      if (!isFinalAttempt(rules, claim.crashRecords)) return
-      this.#start(new FinalAttempt(worker, claim).run())
-      // The later items stay unclaimed, so they keep their order if this one does not start.
-      if (!rules.coordinateFinalAttempts) return
-    }
-  }
-
   /**
    * Locks up to `wanted` of the claimed items in one batch with `writes`, and starts their jobs.
-   *
-   * @param how Set for a final attempt. Only then does the call resolve with a run.
    */
-  async #lock(
-    claims: Claim[],
-    wanted: number,
-    writes: Part[],
-    how?: Start,
-  ): Promise<Run | undefined> {
+  async #lock(claims: Claim[], wanted: number, writes: Part[]): Promise<void> {
     const { concurrency, rules } = this.#plan
     const { signal } = this.#ending
-    const isSerial = concurrency === 1 && this.#admission.calls.count === 1
     // With `deaths: 1`, a serial worker never repeats a job after a crash, whatever else has run.
-    const isAlone = how === undefined ? isSerial && rules.deaths === 1 : how === 'alone'
+    const isAlone = concurrency === 1 && rules.deaths === 1
     const wasBusy = this.#index.hasLocks
     this.#running.count += wanted
-    this.#admission.count += wanted
     this.#batches += 1
     if (this.#throttle) this.#throttle.waiting += wanted
     let items: Item[] = []
@@ -411,13 +347,8 @@ export class ConsumeLoop {
       )
     const kept = signal.aborted ? 0 : items.length - this.#overtaken(items)
     for (const item of items.splice(kept)) this.#start(item.requeue())
-    if (kept < wanted) this.#releaseCapacity(wanted - kept)
-    for (const item of items) {
-      const working = this.#plan.context.run(() => this.#work(item, how))
-      this.#start(working)
-      if (how !== undefined) return runOf(item, working)
-    }
-    return undefined
+    if (kept < wanted) this.#running.end(wanted - kept)
+    for (const item of items) this.#start(this.#plan.context.run(() => this.#work(item)))
   }
 
   /**
@@ -470,15 +401,13 @@ export class ConsumeLoop {
    * Runs one locked item. Its capacity is released once its result is in a batch, so the next lock
    * shares that round trip.
    */
-  async #work(item: Item, how: Start | undefined): Promise<void> {
+  async #work(item: Item): Promise<void> {
     item.runIn(this.#plan)
     let storing: Promise<unknown> | undefined
     try {
-      const { rules, late } = this.#plan
-      const success = late.popSuccess(item.place)
+      const success = this.#plan.late.popSuccess(item.place)
       const isDone = success !== undefined
-      if (!isDone && isFinalAttempt(rules, item.place.claim.crashRecords))
-        await this.#handleFinalAttempt(item, rules, how)
+      if (!isDone && item.place.claim.crashRecords.length > 0) await this.#handleCrashes(item)
       if (!isDone && this.#throttle && item.held) await this.#awaitPermit(item, this.#throttle)
       if (!isDone && item.held && this.#ending.signal.aborted)
         await item.requeue().catch(this.#unlessHarmless)
@@ -505,21 +434,23 @@ export class ConsumeLoop {
     if (hasPermit !== true) await item.requeue().catch(this.#unlessHarmless)
   }
 
-  /**
-   * Dead-letters an item that has crashed too many processes. Otherwise unlocks the item unless it
-   * has had its turn.
-   */
-  async #handleFinalAttempt(item: Item, rules: RetryRules, how: Start | undefined): Promise<void> {
-    const reason = deadLetterReason(rules, await fetchCrashes(item.place.claim))
-    if (reason !== undefined && item.held) {
-      logJob(item.place.claim, 'is given up: %s', reason)
-      const report = (isDead: boolean): void => {
-        const error = new Error(reason)
-        this.#plan.onError(error, item)
-        if (isDead) this.#plan.listener?.onFailed(item, error, true)
-      }
-      await item.storeDeadLetter(reason).then(report, this.#unlessHarmless)
-    } else if (how === undefined || how === 'bury') await item.requeue().catch(this.#unlessHarmless)
+  /** Unlocks an item that backs off after its crashes, or makes it a dead letter. */
+  async #handleCrashes(item: Item): Promise<void> {
+    const { rules, late, onError, listener } = this.#plan
+    const { action, reason } = await judgeCrashes(item.place, rules.deaths, late.isPending(item))
+    if (action === 'run' || !item.held) return
+    if (action === 'wait') {
+      logJob(item.place.claim, 'backs off: %s', reason ?? 'it is not due yet')
+      if (reason !== undefined) onError(new Error(reason), item)
+      return item.requeue().catch(this.#unlessHarmless)
+    }
+    logJob(item.place.claim, 'is given up: %s', reason)
+    const report = (isDead: boolean): void => {
+      const error = new Error(reason)
+      onError(error, item)
+      if (isDead) listener?.onFailed(item, error, true)
+    }
+    await item.storeDeadLetter(reason).then(report, this.#unlessHarmless)
   }
 
   #complete(item: Item, complete: Complete): Promise<unknown> {
@@ -571,6 +502,7 @@ export class ConsumeLoop {
     const { late, listener } = this.#plan
     this.#index.free.onRun(item.place.claim.entry)
     if (log.isEnabled) logJob(item.place.claim, 'starts attempt %d', item.attempt)
+    const endRun = late.begin(item)
     item.keepLock()
     try {
       const result = await this.#session.jobs.call(callJob(this.#plan, item))
@@ -595,6 +527,8 @@ export class ConsumeLoop {
       this.#plan.onError(error, item)
       if (hasLapsed) await this.#unlessStopped(late.onFailure(item.place))
       return { error }
+    } finally {
+      endRun?.()
     }
   }
 
@@ -609,12 +543,4 @@ export class ConsumeLoop {
       writing,
     )
   }
-}
-
-function runOf(item: Item, working: Promise<void>): Run {
-  const work = new RunningItems()
-  const end = (): void => work.end(1)
-  work.count = 1
-  working.then(end, end)
-  return { place: item.place, work, maySucceedLate: () => item.lapse() === 'unnoticed' }
 }

@@ -15,6 +15,7 @@ import { fetchZnode, unlessGone } from '../../common/reads.js'
 import { multiInFolders } from '../znodes/queue-folders.js'
 import { recordSurvival, markerDeletions, unlockedCheck } from '../znodes/queue-format.js'
 import type { LockedItem } from '../dequeuing/locked-item.js'
+import type { QueueItem } from '../dequeuing/queue-item.js'
 import type { Complete } from '../outcomes/result-writer.js'
 
 /**
@@ -22,6 +23,11 @@ import type { Complete } from '../outcomes/result-writer.js'
  * not learn of that.
  */
 const SUCCESSES_MAX = 1000
+
+/** The running attempts of items that have crashed before, by the czxids of the items. */
+class Reruns {
+  readonly items = new Map<number, QueueItem<Coordinator>>()
+}
 
 export class LateResults {
   readonly #queueSession: Coordinator
@@ -31,6 +37,23 @@ export class LateResults {
   /** @param queueSession The session of the `Queue`, which may resume after an expiry. */
   constructor(queueSession: Coordinator) {
     this.#queueSession = queueSession
+  }
+
+  /** Call it when the job starts, and the returned function when its result is stored. */
+  begin(item: QueueItem<Coordinator>): (() => void) | undefined {
+    const { claim, stat } = item.place
+    if (claim.crashRecords.length === 0) return undefined
+    const { items } = claim.session.origin.context.of(Reruns)
+    items.set(stat.czxid, item)
+    return () => void (items.get(stat.czxid) === item && items.delete(stat.czxid))
+  }
+
+  /**
+   * True if an earlier attempt has outlived its session in this thread, and may still succeed. Its
+   * delivery record looks like a crash.
+   */
+  isPending({ place: { claim, stat } }: QueueItem<Coordinator>): boolean {
+    return claim.session.origin.context.of(Reruns).items.get(stat.czxid)?.lapse() === 'unnoticed'
   }
 
   /** Returns and forgets the success, if the job has already had one with this item. */

@@ -1,39 +1,28 @@
 /**
- * The retry rules of a consumer: what a failed attempt writes, and when crashes make an item a dead
- * letter.
- *
- * A crash leaves a delivery record behind for every item that was running, including the healthy
- * ones. So an item with many such records gets a final attempt that runs alone (final-attempt.ts).
- * It becomes a dead letter only if its latest crash was in such an attempt.
- * znodes/queue-format.ts describes the znodes.
+ * The retry rules of a consumer, and what a failed attempt writes. crashes.ts handles the attempts
+ * that have crashed. znodes/queue-format.ts describes the znodes.
  */
 import { codeOf } from '../../../core/base/kind.js'
-import { badArguments, checkBoolean, checkDuration, describe } from '../../../app/api/arguments.js'
+import { badArguments, checkDuration, describe } from '../../../app/api/arguments.js'
 import { checkSameZnode, op } from '../../../app/api/op.js'
 import type { Op } from '../../../app/api/op.js'
 import { INTERRUPTED, ignore, ignoring } from '../../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { isStateAbove } from '../../common/budgets.js'
 import type { Results, Write } from '../../common/batches.js'
-import { fetchZnode } from '../../common/reads.js'
-import type { Znode } from '../../common/reads.js'
 import { lastingReserveOps } from '../../common/reserve.js'
-import type { Claim } from '../index/claim.js'
 import { DELAY_MS_MAX } from '../index/delay-scheduler.js'
-import { multiOverQuota } from '../index/full-quota.js'
 import { QueueIndex } from '../index/queue-index.js'
 import {
-  ALONE,
-  CEDED,
   RESERVED_FAILURES,
   RETRIES,
   RETRY_DELAY_MS_MAX,
   truncated,
   failureOf,
-  hasSurvived,
   pathIn,
   overrideName,
 } from '../znodes/queue-format.js'
+import type { Failure } from '../znodes/queue-format.js'
 import { unlockingOf, unreplacedCheck } from '../dequeuing/locked-item.js'
 import type { LockedItem } from '../dequeuing/locked-item.js'
 import type { QueueItem } from '../dequeuing/queue-item.js'
@@ -85,32 +74,18 @@ export interface RetryOptions<Delay = number> {
   readonly retryDelay?: Delay | undefined
   /**
    * The number of crashes or session expiries during an item's attempts after which it becomes a
-   * dead letter: a positive integer, or `Infinity`. This stops a poison message. The last of these
-   * crashes must happen in a *final attempt* that runs alone: no other item of the queue runs in
-   * that session, and no other item's final attempt runs in that process. That protects the healthy
-   * items that have crashed along with it. A final attempt that keeps another one waiting for 10 s
-   * lets it start, and its item can then cause more crashes. With `deaths: 1`, the first crash
-   * makes a dead letter if the session can run only one item of the queue at a time.
+   * dead letter: a positive integer, or `Infinity`. This stops a poison message.
+   *
+   * From its second crash, an item backs off for a random time: 30 s to 2 minutes, and four times
+   * as long after each further crash. It becomes a dead letter only if no other item can have
+   * caused its last crash, so a poison message can cause a few crashes more than `deaths`.
+   *
+   * With `deaths: 1` and a `concurrency` of 1, every crash makes the running item a dead letter.
+   * Otherwise a first crash never does. With `Infinity`, items never back off after crashes.
    *
    * @default 5
    */
   readonly deaths?: number | undefined
-  /**
-   * If true, a final attempt (see `deaths`) also waits for those of other processes that have this
-   * option. Use it if a job can kill several processes at once, as by exhausting the memory of a
-   * container. The processes take turns by ephemerals in `/zookeeper/final-attempts`.
-   *
-   * These waits can be long, so the attempt no longer holds up its queue without a limit. It starts
-   * beside the queue's running items after 10 s, and other items start beside it after 2 s.
-   *
-   * A crash beside other items makes no dead letter. The item gets another final attempt with
-   * longer limits, so a slow poison message can cause a few crashes more than `deaths`. If a
-   * session has several workers for the queue, the option of the worker that makes the attempt
-   * applies to the items of all of them.
-   *
-   * @default false
-   */
-  readonly coordinateFinalAttempts?: boolean | undefined
 }
 
 /** The checked `RetryOptions`. */
@@ -119,19 +94,13 @@ export interface RetryRules {
   readonly delayMs: number
   readonly customDelay?: RetryDelay
   readonly deaths: number
-  readonly coordinateFinalAttempts: boolean
 }
 
 export function retryRules(options: RetryOptions<number | RetryDelay> | undefined): RetryRules {
-  const { attempts = ATTEMPTS, retryDelay, deaths, coordinateFinalAttempts } = options ?? {}
-  checkBoolean('coordinateFinalAttempts', coordinateFinalAttempts)
+  const { attempts = ATTEMPTS, retryDelay, deaths } = options ?? {}
   checkCount('attempts', attempts)
   if (deaths !== undefined && deaths !== Infinity) checkCount('deaths', deaths)
-  const rules = {
-    attempts,
-    deaths: deaths ?? DEATHS,
-    coordinateFinalAttempts: coordinateFinalAttempts ?? false,
-  }
+  const rules = { attempts, deaths: deaths ?? DEATHS }
   if (typeof retryDelay === 'function')
     return { ...rules, delayMs: DELAY_MS, customDelay: retryDelay }
   if (retryDelay !== undefined) checkDuration('retryDelay', retryDelay, 0, RETRY_DELAY_MS_MAX)
@@ -192,7 +161,7 @@ export function storeFailure(
     const waitMs = overrideMsOf(item, error, plan)
     if (index.has(entry))
       index.retries.onOwnFailure(entry, stat.version + 1, plan.rules.delayMs, write)
-    const errorRecord = errorRecordWrite(place, error)
+    const errorRecord = errorRecordWrite(place, failureOf(error, place.failures + 1))
     if (errorRecord !== undefined) void refusalOf(write([...checks, errorRecord]))
     // Apache ZooKeeper cannot check the lock's czxid. There, the delivery record or the version
     // makes a resent write fail.
@@ -281,75 +250,11 @@ async function refusalOf(writing: Promise<unknown>): Promise<unknown> {
  * Returns the write that stores the item's last error; `undefined` if space is too short for a new
  * error record.
  */
-function errorRecordWrite({ claim, failures }: LockedItem, error: unknown): Op | undefined {
+export function errorRecordWrite({ claim }: LockedItem, failure: Failure): Op | undefined {
   const { session, index, hasErrorRecord, errorRecordPath } = claim
   const isTight = isStateAbove(session, ERRORS_STATE_SHARE)
   if ((isTight || index.hasQuota) && !hasErrorRecord) return undefined
-  const failure = failureOf(error, failures + 1)
   const isBrief = isTight || index.records.errorRecords.size > FULL_ERRORS_MAX
   const data = JSON.stringify(isBrief ? truncated(failure) : failure)
   return hasErrorRecord ? op.setData(errorRecordPath, data) : op.create(errorRecordPath, data)
-}
-
-/** True if the item has so many crashes that its next attempt may be the final one. */
-export function isFinalAttempt(rules: RetryRules, crashRecords: readonly string[]): boolean {
-  return excessCrashes(rules, crashRecords) >= 0
-}
-
-/** Returns the number of crashes since the item's first final attempt was due. */
-export function excessCrashes(rules: RetryRules, crashRecords: readonly string[]): number {
-  return crashRecords.length - Math.max(rules.deaths - 1, 1)
-}
-
-/** The delivery records of an item's crashes; `undefined` for one that could not be read. */
-type Crashes = readonly (Znode | undefined)[]
-
-export function fetchCrashes({
-  session,
-  crashRecords,
-}: Pick<Claim, 'session' | 'crashRecords'>): Promise<Crashes> {
-  const reads = crashRecords.map((delivery) =>
-    fetchZnode(session, delivery).catch(ignoring('read a delivery record', INTERRUPTED)),
-  )
-  return Promise.all(reads)
-}
-
-export function cededCount(crashes: Crashes): number {
-  return crashes.filter((crash) => String(crash?.data) === CEDED).length
-}
-
-/**
- * Returns the reason for which its crashes make the item a dead letter; `undefined` if they do not.
- */
-export function deadLetterReason(rules: RetryRules, crashes: Crashes): string | undefined {
-  if (crashes.length < rules.deaths) return undefined
-  const latest = Math.max(...crashes.map((crash) => crash?.stat.czxid ?? Infinity))
-  if (!crashes.some((crash) => crash?.stat.czxid === latest && String(crash.data) === ALONE))
-    return undefined
-  return crashReason(crashes.length, crashes.filter((crash) => hasSurvived(crash?.stat)).length)
-}
-
-/**
- * Notes that the attempt no longer runs alone. The record is created anew, because a higher version
- * would mean that its process has survived. Never rejects.
- */
-export async function cede({ claim, lock, lockZxid, delivery }: LockedItem): Promise<void> {
-  logJob(claim, 'no longer runs alone, because other jobs wait')
-  const write = (...ops: Op[]): Promise<unknown> =>
-    multiOverQuota(claim, [checkSameZnode(lock, lockZxid), ...ops])
-  try {
-    await write(op.delete(delivery!), op.create(delivery!, CEDED)).catch((error: unknown) => {
-      if (codeOf(error) !== 'QUOTA_EXCEEDED') throw error
-      return write(op.setData(delivery!, CEDED))
-    })
-  } catch (error) {
-    ignore(error, 'change a delivery record', 'NO_NODE', 'BAD_VERSION', INTERRUPTED)
-  }
-}
-
-function crashReason(deliveries: number, survivors: number): string {
-  if (survivors === 0)
-    return `${deliveries === 1 ? '1 process has' : `${deliveries} processes have`} died while processing this item`
-  const sessions = deliveries === 1 ? '1 session has' : `${deliveries} sessions have`
-  return `${sessions} expired while processing this item. In ${survivors} of these cases the process is known to have lived on: it was blocked or cut off for longer than 'sessionTimeout'`
 }

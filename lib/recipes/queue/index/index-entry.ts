@@ -24,7 +24,7 @@ export interface IndexEntry extends Slotted {
   claims: number
   id: Marker | undefined
   key: Marker | undefined
-  /** Set once the item has failed or was replaced. */
+  /** Set once the item has failed, was replaced, or has backed off after crashes. */
   retry: Retry | undefined
   /**
    * For fairness: the logical time at which the item arrived, or became free after its last run in
@@ -67,7 +67,7 @@ export interface Retry extends Slotted {
   readonly entry: IndexEntry
   /** The version of the item's znode, which each failure raises. */
   version: number
-  /** The time of the last failure, by the leader's clock. */
+  /** The time of the last failure, by the leader's clock; 0 if there was none. */
   failedAt: number
   /** The time from `failedAt` until this session takes the item. */
   waitMs: number

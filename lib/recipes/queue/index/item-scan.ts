@@ -40,7 +40,10 @@ export interface QueueCounts {
   readonly waiting: number
   /** The items that a consumer has locked. */
   readonly running: number
-  /** The items whose `delay` is not over and, while a consumer runs, those that await a retry. */
+  /**
+   * The items whose `delay` or whose backoff after crashes is not over and, while a consumer runs,
+   * those that await a retry.
+   */
   readonly delayed: number
   /** The dead letters: the items that have failed permanently. */
   readonly dead: number
@@ -246,12 +249,15 @@ export async function locate(
   queue: string,
   item: ItemName,
 ): Promise<ScannedItem & { readonly isRetryUnknown: boolean }> {
-  const paths = [itemPath(queue, item), pathIn(queue, LOCKS, item.name)]
-  const [stat, lock] = await Promise.all(paths.map((path) => fetchStat(session, path)))
+  const paths = [itemPath(queue, item), pathIn(queue, LOCKS, item.name), joinPath(queue, RETRIES)]
+  const [stat, lock, retries] = await Promise.all(paths.map((path) => fetchStat(session, path)))
   const statOrDefault = stat ?? { czxid: 0, ctime: -Infinity, mtime: 0, version: 0 }
   const times = new RetryTimes()
   const hasFailed = mayHaveFailed(item, statOrDefault)
-  const names = hasFailed ? await fetchNamesOf(session, queue, RETRIES, [item.name, CONSUMERS]) : []
+  const mayBackOff = hasFailed || (item.delayMs === 0 && !lock && Boolean(retries?.numChildren))
+  const names = mayBackOff
+    ? await fetchNamesOf(session, queue, RETRIES, [item.name, CONSUMERS])
+    : []
   for (const name of names) times.add(name)
   const dueAt = times.dueAtOf(item, statOrDefault)
   const state = stateOf(lock ?? undefined, dueAt, session.clock.wall())

@@ -1,5 +1,5 @@
 /**
- * Holds the failed items of a session's index back until their retries are due. No due time is
+ * Holds the failed or crashed items of a session's index back until they are due. No due time is
  * stored: each consumer computes the backoff from the item's version (its failure count) and
  * `mtime`, unless the item has a backoff override.
  *
@@ -36,7 +36,7 @@ import {
   flagMissingErrors,
 } from '../znodes/queue-format.js'
 import type { ItemStat } from '../znodes/queue-format.js'
-import { backoffMs } from '../znodes/backoff.js'
+import { backoffMs, backoffStartOf } from '../znodes/backoff.js'
 
 /**
  * After its own failure, a session gives other consumers a head start of this share of the backoff,
@@ -122,6 +122,11 @@ export class RetryScheduler {
     this.#updateDelay()
   }
 
+  /** Call it when the item has a backoff override for version 0, which crashes cause. */
+  onCrashBackoff(entry: IndexEntry): void {
+    this.#retryOf(entry)
+  }
+
   /** Updates an item's failure count and time from its stat. */
   onStat(entry: IndexEntry, { version, mtime }: ItemStat): void {
     if (version === (entry.retry?.version ?? 0)) return
@@ -189,9 +194,10 @@ export class RetryScheduler {
    * decides. If that clock was set back since the failure, the backoff counts from the moment when
    * this session has noticed that, so it is never shorter.
    */
-  isDue({ retry }: IndexEntry, { mtime }: ItemStat, lockedAt: number): boolean {
+  isDue({ retry }: IndexEntry, stat: ItemStat, lockedAt: number): boolean {
     if (retry === undefined) return true
-    const failedAt = isInFuture(mtime, lockedAt) ? retry.failedAt : mtime
+    const startedAt = backoffStartOf(stat)
+    const failedAt = isInFuture(startedAt, lockedAt) ? retry.failedAt : startedAt
     if (Math.max(lockedAt - failedAt, 0) >= this.#backoffMsOf(retry)) return true
     // If the clock has come close to `mtime` again, `holdsBack` must count from there too.
     retry.failedAt = failedAt

@@ -84,6 +84,7 @@ export class WaitLog {
     if (!this.#index.isOpen(entry)) return this.#lockStateOf(entry)
     if (retry !== undefined && retry.slot >= 0) {
       const until = dateOf(retry.failedAt + retry.waitMs).toJSON()
+      if (retry.version === 0) return `backs off after its crashes, until ${until}`
       return `waits ${retry.waitMs} ms for its next attempt, until ${until}`
     }
     if (this.#index.isPaused) return 'waits because the queue is paused'

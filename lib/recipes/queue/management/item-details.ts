@@ -34,7 +34,10 @@ export interface ListedItem<T = Buffer> {
   readonly key: string | undefined
   /** The priority, from 0 to 9,999. Lower numbers are taken first. */
   readonly priority: number
-  /** The item's state. An item that awaits a retry is `'delayed'` while a consumer runs. */
+  /**
+   * The item's state. An item that backs off after crashes is `'delayed'`, and so is one that
+   * awaits a retry while a consumer runs.
+   */
   readonly state: QueueState
   /** The number of attempts that have failed. */
   readonly attempts: number
@@ -43,16 +46,16 @@ export interface ListedItem<T = Buffer> {
    * by a `requeue` that moves it.
    */
   readonly createdAt: Date | undefined
-  /** For a delayed item: the end of its delay or of its retry backoff. */
+  /** For a delayed item: the end of its delay or of its backoff. */
   readonly dueAt: Date | undefined
   /** For a running item: the start of this attempt. */
   readonly startedAt: Date | undefined
   /** The time of the last failure, if there was one. */
   readonly failedAt: Date | undefined
   /**
-   * The text of the last error. If more than 1,000 items have failed, it is truncated to 300
-   * characters. It can be missing if the shared state is more than three quarters full, or if a
-   * quota covers the queue.
+   * The text of the last error, or the reason for a backoff after crashes. If more than 1,000 items
+   * have failed, it is truncated to 300 characters. It can be missing if the shared state is more
+   * than three quarters full, or if a quota covers the queue.
    */
   readonly error: string | undefined
   /**
@@ -89,7 +92,10 @@ export async function fetchDetails(
   const { data, stat } = found
   const { id, key } = idAndKeyOf(item, metadata)
   const attempts = failuresOf(item, stat.version, metadata)
-  const { error, stack } = parseObject<Failure>(attempts > 0 ? errorRecord?.data : undefined)
+  const failure = parseObject<Failure>(errorRecord?.data)
+  // The record outlives a replacement, which writes the item.
+  const isCrash = failure.isCrash === true && errorRecord!.stat.mzxid > stat.mzxid
+  const { error, stack }: Partial<Failure> = attempts > 0 || isCrash ? failure : {}
   const times = {
     createdAt: dateOf(marker?.ctime ?? stat.ctime),
     startedAt: dateIf(true, lock?.ctime),

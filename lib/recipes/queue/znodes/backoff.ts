@@ -1,4 +1,4 @@
-/** The one rule for the time from an item's latest failure to its next attempt. */
+/** The one rule for the time from an item's latest failure or crash to its next attempt. */
 import { RETRY_DELAY_MS_MAX, itemOf, parseRegistration, versionOfOverride } from './queue-format.js'
 import type { ItemName, ItemStat } from './queue-format.js'
 
@@ -17,6 +17,14 @@ export function backoffMs<Ms extends number | undefined>(
   if (fitting?.length) return Math.min(...fitting.map(waitMsOfOverride))
   if (!retryDelayMs) return retryDelayMs
   return version <= 0 ? 0 : Math.min(retryDelayMs * 2 ** (version - 1), RETRY_DELAY_MS_MAX)
+}
+
+/**
+ * Returns the time from which the item's backoff counts. An item that was never written backs off
+ * only after crashes, and its override then has the due time itself.
+ */
+export function backoffStartOf({ version, mtime }: Pick<ItemStat, 'version' | 'mtime'>): number {
+  return version === 0 ? 0 : mtime
 }
 
 function waitMsOfOverride(name: string): number {
@@ -54,10 +62,9 @@ export class RetryTimes {
    * Returns the end of the item's delay or retry delay, by the leader's clock; `undefined` if it
    * has neither.
    */
-  dueAtOf({ name, delayMs }: ItemName, { ctime, mtime, version }: ItemStat): number | undefined {
-    if (delayMs > 0) return ctime + delayMs
-    if (version === 0) return undefined
-    const waitMs = this.waitMsOf(name, version)
-    return waitMs ? mtime + waitMs : undefined
+  dueAtOf({ name, delayMs }: ItemName, stat: ItemStat): number | undefined {
+    if (delayMs > 0) return stat.ctime + delayMs
+    const waitMs = this.waitMsOf(name, stat.version)
+    return waitMs ? backoffStartOf(stat) + waitMs : undefined
   }
 }

@@ -37,7 +37,7 @@
  * | item            | counts failures and replacements                      | `failuresOf`        |
  * | first marker    | rises when `put` with `replace` overwrites the item   | `markerDeletions`   |
  * | lock            | above 0: it *parks* an item that is not running       | `isParkingLock`     |
- * | delivery record | above 0: the session ended, but the process lived on  | `hasSurvived`       |
+ * | delivery record | above its note's `writes`: the process has lived on   | `hasSurvived`       |
  * | registration    | above 0: some failed items have no error record       | `hasMissingErrors`  |
  */
 import { explain } from '../../../core/base/explanation.js'
@@ -111,19 +111,12 @@ const KEEP_ALIVE_OR_REGISTRATION_PATH =
   /\/(?:temporary\/anchor|retries\/delay-[\d.]+)(?:--?\d+){2,}$/
 
 /**
- * The data of a delivery record while its attempt runs alone, so that a crash is due to this item
- * (../consuming/final-attempt.ts). If several records of an item have it, only the latest decides.
+ * The data of a delivery record whose crash counts as caused by its own item, whatever else has
+ * run (../consuming/crashes.ts). Only the latest record of an item decides.
  */
 export const ALONE = 'alone'
-/** Replaces `ALONE` before other jobs start. It is no longer, so that it needs no space. */
+/** The data of a delivery record whose attempt is known to have run beside other jobs. */
 export const CEDED = 'ceded'
-/**
- * The wait queue in which the final attempts of all queues take turns, and the labels of its
- * ephemerals (../consuming/turns.ts). It is a path of the whole tree, and names no queue.
- */
-export const FINAL_ATTEMPTS = '/zookeeper/final-attempts'
-export const TURN_LABEL = 'turn-'
-export const RUNNING_LABEL = 'running-'
 /** The data of a lock whose delivery record the leader creates. */
 export const DELIVERY_WILL: string = willFor(DELIVERIES)
 export const RETRY_DELAY_MS_MAX = 3_600_000
@@ -441,8 +434,7 @@ export function parkingLockCreation(lock: string, reason: string): Op[] {
 
 /**
  * Notes in a delivery record that its process has outlived its session, and so has not crashed.
- * This writes the same data again and only raises the znode's version, because all versions of
- * Vivarium compare the data with `ALONE`.
+ * This writes the same data again, and only raises the znode's version.
  */
 export function recordSurvival(
   session: Coordinator,
@@ -453,8 +445,26 @@ export function recordSurvival(
 }
 
 /** True for a delivery record after `recordSurvival`. */
-export function hasSurvived(delivery: Pick<ItemStat, 'version'> | undefined): boolean {
-  return (delivery?.version ?? 0) > 0
+export function hasSurvived(
+  delivery: Pick<ItemStat, 'version'> | undefined,
+  data?: Buffer,
+): boolean {
+  return (delivery?.version ?? 0) > (crashNoteOf(data)?.writes ?? 0)
+}
+
+/** The JSON in the delivery record of a crash that a consumer has noticed. */
+export interface CrashNote {
+  /** The end of the item's backoff, by the leader's clock. */
+  readonly dueAt: number
+  /** True if the crash may still make a dead letter. */
+  readonly isOpen: boolean
+  /** How often a note has raised the record's version. */
+  readonly writes: number
+}
+
+export function crashNoteOf(data: Buffer | undefined): CrashNote | undefined {
+  if (!String(data).startsWith('{')) return undefined
+  return { dueAt: 0, isOpen: false, writes: 0, ...parseObject<CrashNote>(data) }
 }
 
 /**
@@ -485,6 +495,8 @@ export interface Failure {
   readonly error: string
   readonly attempts: number
   readonly stack?: string | undefined
+  /** True in the error record of an item that backs off after crashes. */
+  readonly isCrash?: true | undefined
   /** Only a dead letter has this field and the next. */
   readonly createdAt?: number | undefined
   /**

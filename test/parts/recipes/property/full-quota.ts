@@ -42,6 +42,7 @@ export const fullQuotaProperty: Property<Coordinator> = {
     const roots = trial.dice.pick([['/app'], QUEUES])
     const options = {
       attempts: 2,
+      deaths: Infinity,
       retryDelay: 50,
       concurrency: trial.dice.pick([1, 4]),
       onError: () => undefined,

@@ -41,7 +41,7 @@ export const evictionProperty: Property<Coordinator> = {
           await consumeDuring(
             queue,
             () => RESULT as never,
-            { keepCompleted: { evict: true } },
+            { deaths: Infinity, keepCompleted: { evict: true } },
             () => complete(user.session, queue, id).catch(unless('CONNECTION_LOSS')),
           ).finally(() => queue.close())
           user.achieved += 1

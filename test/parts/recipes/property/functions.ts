@@ -51,7 +51,10 @@ export const USES: readonly Use[] = [
   (session, work, signal) =>
     shards(session, 'job', 2, (_, run) => work(`shard ${run.shard}`, run), { signal }),
   (session, work, signal) =>
-    new Queue(session, '/queue').consume((_, item) => work(`job ${item.id}`, item), { signal }),
+    new Queue(session, '/queue').consume((_, item) => work(`job ${item.id}`, item), {
+      deaths: Infinity,
+      signal,
+    }),
 ]
 
 class Functions {

@@ -1,21 +1,24 @@
 /**
- * The rules of blame: which crash may make a dead letter, which jobs may run beside a final
- * attempt, and how long it may keep others waiting. blame-property.ts reports the runs and the
- * crashes.
+ * The rules of blame, as a program sees them. blame-property.ts reports the runs and the crashes.
+ *
+ * 1. No healthy job becomes a dead letter through a crash that another job has caused.
+ * 2. No job waits for another job's attempt.
+ * 3. A poison job causes few crashes, and is listed as delayed, with a reason, between them.
+ * 4. From its second crash, a job leaves the workers alone for a time that grows.
  */
 
-/** The documented limits of a final attempt, and their growth with each further crash. */
-const HOLD_MS = 2000
-const PATIENCE_MS = 10_000
+/** The documented shortest backoff, and its growth with each further crash. */
+const BACKOFF_MS = 30_000
 const GROWTH = 4
 /** The time for a few round trips of a distant client, and for an election. */
 const LAG_MS = 3000
+/** A poison job may cause this many crashes more than `deaths`, if other jobs can excuse it. */
+const EXTRA_CRASHES_MAX = 5
 
 export interface QueuePlan {
   readonly path: string
   readonly concurrency: number
   readonly deaths: number
-  readonly coordinateFinalAttempts: boolean
 }
 
 export interface Job {
@@ -24,11 +27,19 @@ export interface Job {
   readonly durationMs: number
   /** What a poison job kills at the end of its duration. */
   readonly kills?: 'its process' | 'all processes'
-  /** The job does not end before this one has. */
-  readonly child?: Job
+  /** The crashes that poison jobs have caused during its runs. */
+  readonly crashes: Crash[]
   putAt?: number
   lastRun?: Run
+  /** The number of its crashes when it was last listed as delayed, with a reason. */
+  shownAfter?: number
   end?: 'done' | 'dead'
+}
+
+interface Crash {
+  readonly at: number
+  readonly run: Run
+  readonly culprit: Job
 }
 
 /** One `consume` call in one session. */
@@ -42,92 +53,75 @@ export interface Worker {
 export interface Run {
   readonly job: Job
   readonly worker: Worker
-  /** The number of the job's crashes before this run. */
-  readonly crashes: number
+  /** False if a fault may have ended it, or may have caused a crash just before or after it. */
+  readonly isCalm: boolean
   readonly isHeld: () => boolean
-  /** Set at a crash: the other runs that could have caused it. */
-  suspects?: readonly Run[]
 }
 
+/** Its methods return a violation in words. */
 export class BlameModel {
   readonly runs: Set<Run> = new Set()
   readonly workers: Set<Worker> = new Set()
-  readonly #hasSharedTurns: boolean
-  #crashedAt = 0
+  #disturbedAt = 0
 
-  /** @param hasSharedTurns False if the processes cannot tell each other of final attempts. */
-  constructor(hasSharedTurns: boolean) {
-    this.#hasSharedTurns = hasSharedTurns
+  onClockStep(now: number): void {
+    this.#disturbedAt = now
   }
 
-  onCrash(processes: readonly number[], now: number): void {
-    const held = [...this.runs].filter((run) => run.isHeld())
-    this.#crashedAt = now
-    for (const run of held)
-      if (processes.includes(run.worker.process))
-        run.suspects = held.filter((other) => other !== run && this.#excuses(other, run))
-    for (const run of this.runs) if (processes.includes(run.worker.process)) this.runs.delete(run)
+  /** @param isOnlyJob True if the scenario has no other job. */
+  onCrash(
+    culprit: Job,
+    processes: readonly number[],
+    at: number,
+    isOnlyJob: boolean,
+  ): string | undefined {
+    this.#disturbedAt = at
+    for (const run of this.runs) {
+      if (!processes.includes(run.worker.process)) continue
+      if (run.isHeld()) run.job.crashes.push({ at, run, culprit })
+      this.runs.delete(run)
+    }
     for (const one of this.workers) if (processes.includes(one.process)) this.workers.delete(one)
+    const { concurrency, deaths } = culprit.queue
+    const count = culprit.crashes.filter((crash) => crash.culprit === culprit).length
+    const loneMax = concurrency === 1 ? deaths : Math.max(deaths, 2)
+    if (count <= (isOnlyJob ? loneMax : deaths + EXTRA_CRASHES_MAX)) return undefined
+    return `poison: ${culprit.id} has caused ${count} crashes, with deaths: ${deaths}`
   }
 
-  /** True if a crash during both runs must not make a dead letter of `run`. */
-  #excuses(other: Run, run: Run): boolean {
-    const isNear = other.worker.process === run.worker.process
-    // With `deaths: 1`, a first attempt knows only the jobs of its own worker.
-    if (excessOf(run) < 0) return other.worker === run.worker
-    const isCoordinated =
-      this.#hasSharedTurns && [run, other].every(({ job }) => job.queue.coordinateFinalAttempts)
-    return other.worker === run.worker || (excessOf(other) >= 0 && (isNear || isCoordinated))
+  onStart(run: Run, now: number): string | undefined {
+    const { id, crashes, shownAfter, lastRun } = run.job
+    this.runs.add(run)
+    run.job.lastRun = run
+    const calm = crashes.filter((crash) => crash.run.isCalm)
+    if (calm.length < 2 || calm.at(-1)!.run !== lastRun) return undefined
+    const waitedMs = now - calm.at(-1)!.at
+    if (waitedMs < BACKOFF_MS * GROWTH ** (calm.length - 2))
+      return `backoff: ${id} runs ${Math.round(waitedMs)} ms after its crash ${calm.length}`
+    if (shownAfter === crashes.length) return undefined
+    return `hidden: ${id} was not listed as delayed after its crash ${crashes.length}`
   }
 
-  /** Returns a violation if the run must not start beside the other runs of its worker. */
-  checkStart(run: Run): string | undefined {
-    if (run.worker.queue.coordinateFinalAttempts) return undefined
-    const rival = [...this.runs].find(
-      (other) => other.worker === run.worker && [run, other].some((one) => excessOf(one) >= 0),
-    )
-    return rival && `overlap: ${run.job.id} starts beside ${rival.job.id}, in a final attempt`
+  /** @param count The number of crashes that the dead letter's error names. */
+  onBurial({ id, queue, kills, crashes, lastRun }: Job, count: number): string | undefined {
+    if (count < queue.deaths) return `blame: ${id} is dead after only ${count} crashes`
+    // Such a worker repeats no job.
+    if (queue.deaths === 1 && queue.concurrency === 1) return undefined
+    if (kills !== undefined || lastRun?.isCalm !== true) return undefined
+    return `blame: ${id} is dead, but ${crashes.at(-1)?.culprit.id} has caused its last crash`
   }
 
-  /** Returns a violation if the job must not have become a dead letter after so many crashes. */
-  checkBurial({ id, queue, lastRun }: Job, crashes: number): string | undefined {
-    if (crashes < queue.deaths) return `blame: ${id} is dead after only ${crashes} crashes`
-    // A crash can also come between the lock and the start of a job.
-    const [suspect] = (lastRun?.crashes === crashes - 1 && lastRun.suspects) || []
-    return suspect && `blame: ${id} is dead, but ${suspect.job.id} also ran at its last crash`
-  }
-
-  /** Returns a violation if a worker has left a new job waiting although it has capacity. */
+  /** No worker may leave a new job waiting while it has capacity. */
   checkWaiting(jobs: readonly Job[], now: number): string | undefined {
     for (const worker of this.workers) {
       const runs = [...this.runs].filter((run) => run.worker === worker)
       const own = jobs.filter(({ queue }) => queue === worker.queue)
-      const job = own.find(({ putAt = 0, lastRun }) => putAt > this.#crashedAt && !lastRun)
+      const job = own.find(({ putAt = 0, lastRun }) => putAt > this.#disturbedAt && !lastRun)
       if (job === undefined || runs.length >= worker.queue.concurrency) continue
       const waitedMs = now - Math.max(job.putAt!, worker.changedAt)
-      if (waitedMs > LAG_MS + waitMsMax(worker.queue, runs, own))
+      if (waitedMs > LAG_MS)
         return `waiting: ${job.id} has waited for ${Math.round(waitedMs)} ms beside [${runs.map((run) => run.job.id).join()}]`
     }
     return undefined
   }
-}
-
-/** At least 0 for a final attempt. */
-function excessOf({ crashes, job }: Run): number {
-  return crashes - Math.max(job.queue.deaths - 1, 1)
-}
-
-/** How long a worker with these runs may start none of its queue's jobs. */
-function waitMsMax(queue: QueuePlan, runs: readonly Run[], jobs: readonly Job[]): number {
-  const due = jobs.flatMap(({ lastRun, end }) =>
-    !end && lastRun && !runs.includes(lastRun) ? [excessOf(lastRun) + 1] : [],
-  )
-  // A final attempt waits for its turn, or for the running jobs, or else runs alone itself.
-  const excesses = [...due, ...runs.map(excessOf)]
-  if (!queue.coordinateFinalAttempts && excesses.some((excess) => excess >= 0)) return Infinity
-  if (runs.length === 0) return due.some((excess) => excess >= 0) ? HOLD_MS : 0
-  return Math.max(
-    ...due.map((excess) => (excess < 0 ? 0 : PATIENCE_MS * GROWTH ** excess)),
-    ...runs.map((run) => (excessOf(run) < 0 ? 0 : HOLD_MS * GROWTH ** excessOf(run))),
-  )
 }

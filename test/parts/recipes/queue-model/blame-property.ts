@@ -1,103 +1,113 @@
 /**
- * The property `queue-blame`. Several processes work on several queues. Poison jobs kill their
- * process or all processes, healthy jobs are short or long or wait for a child, and new jobs keep
- * arriving. The dead letters and the waits must fit blame-model.ts. In the end, each poison job is
- * dead after a few crashes, and no other job is left.
+ * The property `queue-blame`. Several processes work on several queues. One or two poison jobs kill
+ * their process or all processes, and healthy jobs are short or long. In some seeds new jobs keep
+ * arriving, so that the service is never idle. The dead letters and the waits must fit
+ * blame-model.ts. In the end, each healthy job is done, and each poison job is dead. Only beside
+ * jobs that never stop arriving may it instead back off for more than a day.
  *
- * One seed in four has the usual faults too. The waits and the number of crashes are not checked
- * then. The seed also selects the queues with `coordinateFinalAttempts`: none, one or all.
+ * One seed in four begins with the usual faults too. While all planned jobs back off, the wall
+ * clocks skip ahead.
  */
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
-import { PERMS } from '../../../../lib/core/protocol/acl.js'
-import { childrenOf } from '../../../../lib/recipes/common/reads.js'
 import { Queue } from '../../../../lib/recipes/index.js'
 import type { QueueItem } from '../../../../lib/recipes/index.js'
-import { FINAL_ATTEMPTS } from '../../../../lib/recipes/queue/znodes/queue-format.js'
+import { insideOf } from '../../../../lib/testing/ensemble.js'
 import { FIRST_CLIENT } from '../property/clients.js'
 import type { Property, Subject, Trial, User } from '../property/frame.js'
+import { stepClock } from '../support.js'
 import { BlameModel } from './blame-model.js'
 import type { Job, QueuePlan, Worker } from './blame-model.js'
 
 const STEP_MS = 250
-const END_MS = 900_000
-/** A poison job may cause this many crashes more than `deaths`, if other jobs can excuse it. */
-const EXTRA_CRASHES_MAX = 6
+const FAULT_MS = 12_000
+const END_MS = 1_800_000
+const DAY_MS = 86_400_000
+/** Workers notice a step of the clock within this time. */
+const NOTICE_MS = 31_000
+const EPOCH = 1_700_000_000_000
 
 const hasFaults = (seed: number): boolean => seed % 4 === 0
-const coordinatedOf = (seed: number): readonly string[] => [[], ['b'], ['a', 'b', 'c']][seed % 3]!
-/** One process works on one queue, without `coordinateFinalAttempts`. */
-const hasOneWorker = (seed: number): boolean => seed % 9 === 6
 
 export const queueBlameProperty: Property<Coordinator> = {
   name: 'queue-blame',
   clients: true,
-  optionsOf: (seed) => ({ faultMs: hasFaults(seed) ? 12_000 : 0, calmMs: END_MS }),
+  optionsOf: (seed) => ({ faultMs: hasFaults(seed) ? FAULT_MS : 0, calmMs: END_MS }),
   start: (trial) => new BlameSubject(trial),
 }
 
 class BlameSubject implements Subject<Coordinator> {
-  readonly counts = { crashes: 0, 'final attempts': 0, 'dead letters': 0, 'healthy and dead': 0 }
+  readonly counts = { 'poison jobs': 0, crashes: 0, backoffs: 0, 'dead letters': 0 }
   readonly #trial: Trial
-  readonly #model: BlameModel
+  readonly #model = new BlameModel()
   readonly #queues: readonly QueuePlan[]
   /** The jobs of the scenario, and then those that arrive meanwhile. */
   readonly #jobs: Job[] = []
   readonly #planned: readonly Job[]
-  readonly #kills = new Map<Job, number>()
   /** The process that has the only worker of a queue. Other queues have one in each session. */
   readonly #homes = new Map<QueuePlan, number>()
   /** The user that has last started a worker of a queue. */
   readonly #servers = new Map<QueuePlan, User<Coordinator>>()
-  readonly #isRefused: boolean
+  readonly #users = new Set<User<Coordinator>>()
+  readonly #isNeverIdle: boolean
+  #skippedMs = 0
   #nextPutAt = 0
+  #isOver = false
 
   constructor(trial: Trial) {
     const { dice } = trial
     this.#trial = trial
-    this.#isRefused = dice.chance(0.15)
-    this.#model = new BlameModel(!this.#isRefused)
     const deaths = dice.pick([1, 2, 2, 3, 5])
-    const names = hasOneWorker(trial.seed) ? ['a'] : ['a', 'b', 'c']
-    this.#queues = names.map((name) => ({
-      path: `/blame/${name}`,
-      concurrency: dice.pick([1, 1, 3]),
-      deaths,
-      coordinateFinalAttempts: coordinatedOf(trial.seed).includes(name),
-    }))
-    const home = trial.hasClients ? FIRST_CLIENT : 1
-    const share = hasOneWorker(trial.seed) ? 1 : dice.pick([0, 0.5, 1])
-    for (const queue of this.#queues) if (dice.chance(share)) this.#homes.set(queue, home)
-    if (dice.chance(0.1)) this.#addPoison(dice.pick([300, 15_000]))
-    else this.#addMixture()
+    // A client finds only the queues beside its own.
+    const far = trial.hasClients ? '/blame/c' : '/elsewhere/c'
+    const paths = dice.chance(0.15) ? ['/blame/a'] : ['/blame/a', '/blame/b', far]
+    this.#queues = paths.map((path) => ({ path, concurrency: dice.pick([1, 1, 3]), deaths }))
+    const share = dice.pick([0, 0.5, 1])
+    const homes = trial.hasClients ? [FIRST_CLIENT, FIRST_CLIENT, FIRST_CLIENT + 1] : [1]
+    for (const queue of this.#queues)
+      if (dice.chance(share)) this.#homes.set(queue, dice.pick(homes))
+    const isMixed = dice.chance(0.9)
+    this.#isNeverIdle = isMixed && dice.chance(0.3)
+    for (let count = isMixed ? dice.range(1, 3) : 0; count > 0; count -= 1)
+      this.#add('healthy', { durationMs: dice.pick([1500, 25_000, 90_000]) })
+    for (let count = isMixed ? dice.range(1, 2) : 1; count > 0; count -= 1) {
+      const kills = dice.pick(['its process', 'all processes'] as const)
+      this.#add('poison', { durationMs: dice.pick([300, 300, 5000, 15_000]), kills })
+      this.counts['poison jobs'] += 1
+    }
     this.#planned = [...this.#jobs]
+    this.#setClocks()
   }
 
-  #add(kind: string, fields: Partial<Job> & Pick<Job, 'durationMs'>): Job {
+  /** The time of the wall clocks. */
+  get #now(): number {
+    return EPOCH + this.#trial.now() + this.#skippedMs
+  }
+
+  #setClocks(): void {
+    for (const machine of insideOf(this.#trial.ensemble!).world.machines)
+      machine.wallOffset = EPOCH + this.#skippedMs
+    for (const { isClient, session } of this.#users)
+      if (isClient) stepClock(session, Math.round(this.#now - session.clock.wall()))
+  }
+
+  #add(kind: string, fields: Pick<Job, 'durationMs' | 'kills'>): Job {
     const id = `${kind}-${this.#jobs.length}`
-    this.#jobs.push({ id, queue: this.#trial.dice.pick(this.#queues), ...fields })
+    this.#jobs.push({ id, queue: this.#trial.dice.pick(this.#queues), crashes: [], ...fields })
     return this.#jobs.at(-1)!
   }
 
-  #addPoison(durationMs: number): void {
-    const kills = this.#trial.dice.pick(['its process', 'all processes'] as const)
-    this.#add('poison', { durationMs, kills })
+  #check(violation: string | undefined): void {
+    if (violation !== undefined) this.#trial.fail(violation)
   }
 
-  #addMixture(): void {
-    const { dice } = this.#trial
-    if (this.#queues.length > 1 && dice.chance(0.4)) {
-      const child = this.#add('child', { durationMs: 1500, queue: this.#queues[1]! })
-      this.#add('parent', { durationMs: 0, queue: this.#queues[0]!, child })
-    }
-    for (let count = 1 + dice.integer(3); count > 0; count -= 1)
-      this.#add('healthy', { durationMs: dice.pick([1500, 1500, 25_000]) })
-    for (let count = 1 + dice.integer(2); count > 0; count -= 1)
-      this.#addPoison(dice.pick([300, this.#queues.length > 1 ? 300 : 15_000, 5000]))
+  get #isCalm(): boolean {
+    return !hasFaults(this.#trial.seed) || this.#trial.now() > 2 * FAULT_MS
   }
 
   async use(user: User<Coordinator>): Promise<void> {
     const { session } = user
-    if (this.#isRefused) await refuseTurns(user)
+    this.#users.add(user)
+    this.#setClocks()
     for (const job of this.#planned) await this.#put(user, job)
     const ending = new AbortController()
     const workers = this.#queues.flatMap((queue) => this.#newWorker(user, queue) ?? [])
@@ -106,10 +116,9 @@ class BlameSubject implements Subject<Coordinator> {
         .consume((_, item) => this.#run(user, worker, item), {
           concurrency: worker.queue.concurrency,
           deaths: worker.queue.deaths,
-          coordinateFinalAttempts: worker.queue.coordinateFinalAttempts,
           attempts: 100,
           signal: ending.signal,
-          onError: (error, item) => this.#onError(error, item),
+          onError: (error) => this.#onError(error),
         })
         .catch((error: unknown) => {
           if (error !== 'enough' && !user.isOver)
@@ -123,46 +132,65 @@ class BlameSubject implements Subject<Coordinator> {
       }
     } finally {
       ending.abort('enough')
+      this.#users.delete(user)
       for (const worker of workers) this.#model.workers.delete(worker)
       await Promise.all(working)
     }
   }
 
   #newWorker(user: User<Coordinator>, queue: QueuePlan): Worker | undefined {
-    const { process, now } = user
+    const { process } = user
     const home = this.#homes.get(queue)
     const isServed = this.#servers.get(queue)?.goesOn() === true
     if (home !== undefined && (home !== process || isServed)) return undefined
-    const worker = { process, queue, changedAt: now }
+    const worker = { process, queue, changedAt: this.#now }
     this.#model.workers.add(worker)
     this.#servers.set(queue, user)
     return worker
   }
 
   async #step(user: User<Coordinator>): Promise<void> {
-    const open = this.#jobs.filter(({ end }) => end === undefined)
-    if (open.length === 0) user.achieved += 1
-    if (user.now < this.#nextPutAt) return
+    if (this.#isOver) user.achieved += 1
+    if (user.now < this.#nextPutAt || this.#isOver) return
     this.#nextPutAt = user.now + 1000
-    const violation = this.#model.checkWaiting(open, user.now)
-    if (violation !== undefined && !hasFaults(this.#trial.seed)) this.#trial.fail(violation)
+    const open = this.#jobs.filter(({ end }) => end === undefined)
+    if (this.#isCalm) this.#check(this.#model.checkWaiting(open, this.#now))
     for (const job of open) await this.#put(user, job)
-    await this.#noticeBurials(user)
-    if (this.#planned.length > 1 && this.#planned.some(({ end }) => end === undefined))
-      await this.#put(user, this.#add('new', { durationMs: user.dice.pick([100, 100, 2000]) }))
+    const dueAts = await Promise.all(open.map((job) => this.#look(user, job)))
+    const restOf = (at: number): number => dueAts[at]! - this.#now
+    const mayStay = (job: Job, at: number): boolean =>
+      this.#isNeverIdle && job.kills !== undefined && restOf(at) > DAY_MS
+    this.#isOver ||= open.every((job, at) => !this.#planned.includes(job) || mayStay(job, at))
+    const restMs = Math.min(
+      ...open.map((job, at) =>
+        job.crashes.length > 0 || this.#planned.includes(job) ? restOf(at) : Infinity,
+      ),
+    )
+    // Shorter backoffs include the wait for a verdict, which leaves other jobs time to finish.
+    if (restMs > 2 * NOTICE_MS && restMs < Infinity && this.#isCalm) this.#skip(restMs - NOTICE_MS)
+    if (this.#isNeverIdle || (this.#planned.length > 1 && user.dice.chance(0.05)))
+      await this.#put(user, this.#add('new', { durationMs: user.dice.pick([100, 1200]) }))
+  }
+
+  #skip(ms: number): void {
+    this.#skippedMs += Math.floor(ms)
+    this.#setClocks()
+    this.#model.onClockStep(this.#now)
+  }
+
+  /** Looks the job up as an operator would, and resolves with the end of its backoff, or 0. */
+  async #look({ session }: User<Coordinator>, job: Job): Promise<number> {
+    const found = await new Queue(session, job.queue.path).get(job.id).catch(() => undefined)
+    if (found?.state === 'dead') this.#onBurial(job, found.error!)
+    if (found?.state !== 'delayed') return 0
+    if (found.error?.includes('while processing this item')) job.shownAfter = job.crashes.length
+    return found.dueAt!.getTime()
   }
 
   async #put(user: User<Coordinator>, job: Job): Promise<void> {
     if (job.putAt !== undefined || job.lastRun !== undefined) return
     const putting = new Queue(user.session, job.queue.path).put('', { id: job.id })
-    await user.unlessExpired(putting.then(() => (job.putAt ??= user.now)))
-  }
-
-  /** A crash can come between a burial and its report. */
-  async #noticeBurials({ session }: User<Coordinator>): Promise<void> {
-    for (const { path } of this.#queues)
-      for (const { id } of await new Queue(session, path).deadLetters().catch(() => []))
-        this.#jobOf(id).end = 'dead'
+    await user.unlessExpired(putting.then(() => (job.putAt ??= this.#now)))
   }
 
   #jobOf(id: string | undefined): Job {
@@ -171,59 +199,47 @@ class BlameSubject implements Subject<Coordinator> {
 
   async #run(user: User<Coordinator>, worker: Worker, item: QueueItem<Coordinator>): Promise<void> {
     const job = this.#jobOf(item.id)
-    const crashes = item.place.claim.crashRecords.length
-    const run = { job, worker, crashes, isHeld: () => item.held }
-    if (crashes >= Math.max(job.queue.deaths - 1, 1)) this.counts['final attempts'] += 1
-    const violation = this.#model.checkStart(run)
-    if (violation !== undefined) this.#trial.fail(violation)
-    job.lastRun = run
-    worker.changedAt = user.now
-    this.#model.runs.add(run)
+    const run = { job, worker, isCalm: this.#isCalm, isHeld: () => item.held }
+    this.#check(this.#model.onStart(run, this.#now))
+    worker.changedAt = this.#now
     const endsAt = user.now + job.durationMs
-    const mustWait = (): boolean =>
-      user.now < endsAt || (job.child && !job.child.end) || !this.#trial.isAwake(user.process)
     try {
-      while (item.held && mustWait()) await user.sleep(100)
+      while (item.held && (user.now < endsAt || !this.#trial.isAwake(user.process)))
+        await user.sleep(100)
       if (!item.held) return
       if (job.kills === undefined) return void (job.end ??= 'done')
       this.#crash(job, user)
       throw new Error('the process is dead')
     } finally {
-      worker.changedAt = user.now
+      worker.changedAt = this.#now
       this.#model.runs.delete(run)
     }
   }
 
-  #crash(job: Job, { process, now }: User<Coordinator>): void {
-    const { concurrency, deaths } = job.queue
-    const kills = (this.#kills.get(job) ?? 0) + 1
-    const loneMax = concurrency === 1 ? deaths : Math.max(deaths, 2)
-    const isExact = this.#planned.length === 1 || hasOneWorker(this.#trial.seed)
-    const killsMax = isExact ? loneMax : deaths + EXTRA_CRASHES_MAX
-    if (kills > killsMax && !hasFaults(this.#trial.seed))
-      this.#trial.fail(`poison: ${job.id} has caused ${kills} crashes, with deaths: ${deaths}`)
-    this.#kills.set(job, kills)
+  #crash(job: Job, { process }: User<Coordinator>): void {
     this.counts.crashes += 1
     const victims = job.kills === 'its process' ? [process] : this.#trial.processes!.ids()
-    this.#model.onCrash(victims, now)
+    const isOnlyJob = this.#planned.length === 1 && !hasFaults(this.#trial.seed)
+    this.#check(this.#model.onCrash(job, victims, this.#now, isOnlyJob))
     for (const id of victims) this.#trial.processes!.kill(id)
   }
 
-  #onError(error: unknown, item: QueueItem<Coordinator>): void {
-    const crashes = /^Error: (\d+) .* while processing this item/.exec(String(error))?.[1]
-    if (crashes === undefined) return
-    const job = this.#jobOf(item.id)
+  #onError(error: unknown): void {
+    if (String(error).includes('so it waits until')) this.counts.backoffs += 1
+  }
+
+  #onBurial(job: Job, error: string): void {
+    if (job.end === 'dead') return
+    job.end = 'dead'
     this.counts['dead letters'] += 1
-    if (job.kills === undefined) this.counts['healthy and dead'] += 1
-    const violation = this.#model.checkBurial(job, Number(crashes))
-    if (violation !== undefined) this.#trial.fail(violation)
+    this.#check(this.#model.onBurial(job, Number.parseInt(error, 10)))
   }
 
   violation(): undefined {}
 
   explain(): string | undefined {
     const open = this.#planned.filter(({ end }) => end === undefined)
-    const texts = open.map(({ id, lastRun }) => `${id} after ${lastRun?.crashes ?? 0} crashes`)
+    const texts = open.map(({ id, crashes }) => `${id} after ${crashes.length} crashes`)
     return this.#trial.now() < END_MS ? undefined : `progress: these are left: ${texts.join(', ')}`
   }
 
@@ -232,15 +248,5 @@ class BlameSubject implements Subject<Coordinator> {
     return advance(6000)
   }
 
-  leftover(session: Coordinator): string | undefined {
-    const [left] = childrenOf(session, FINAL_ATTEMPTS)
-    return left && `${left} is left`
-  }
-}
-
-/** Makes the server refuse the znodes with which final attempts take turns. */
-async function refuseTurns({ session }: User<Coordinator>): Promise<void> {
-  const acl = [{ scheme: 'world', id: 'anyone', perms: PERMS.READ }]
-  while ((await session.patient.exists(FINAL_ATTEMPTS)) === null)
-    await session.patient.create(FINAL_ATTEMPTS, '', { acl }).catch(() => undefined)
+  leftover(): undefined {}
 }

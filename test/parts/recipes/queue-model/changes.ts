@@ -5,7 +5,9 @@
  */
 import type { OperationTxn, Txn, TxnBody } from '../../../../lib/core/tree/txn.js'
 import {
+  crashNoteOf,
   isMarker,
+  itemOf,
   parseItemName,
   parseRegistration,
   idAndKeyOf,
@@ -41,6 +43,7 @@ export type Change =
   /** The deletion of the lock or the key marker of a job that was cancelled while it ran. */
   | { readonly kind: 'release'; readonly data: string; readonly part: 'holder' | 'key' }
   | { readonly kind: 'end retry delay' | 'remove letter'; readonly data: string }
+  | { readonly kind: 'notice crash'; readonly data: string; readonly dueAt: number }
   | { readonly kind: 'pause'; readonly duration: number | undefined }
   | { readonly kind: 'end pause'; readonly isTimed: boolean }
   | { readonly kind: 'registrations'; readonly count: number }
@@ -66,6 +69,7 @@ export class ChangeReader {
   /** The names of the locked items. */
   readonly #locks = new Set<string>()
   readonly #registrations = new Set<string>()
+  readonly #notes = new Set<string>()
 
   constructor(queue: string) {
     this.#queue = queue
@@ -114,6 +118,7 @@ export class ChangeReader {
       return { kind: 'remove completed', data: this.#completed.get(write.name)! }
     if (write.folder === 'progress') return this.#progressChange(write)
     if (write.folder === 'locks') return this.#lockChange(write, later)
+    if (write.folder === 'begun') return this.#crashChange(write)
     if (write.folder === 'retries') return this.#retryChange(write)
     if (write.folder !== 'dead' || write.kind !== 'delete') return undefined
     const data = this.#letters.get(write.name)!
@@ -191,6 +196,14 @@ export class ChangeReader {
     if (takeOut(later, (other) => other.kind === 'delete' && other.path === path)) return undefined
     this.#locks.add(name)
     return item && { kind: 'lock', ...item }
+  }
+
+  /** A late failure writes the same note again. */
+  #crashChange({ name, data }: Write): Change | undefined {
+    const [item, note] = [this.#items.get(itemOf(name)), crashNoteOf(Buffer.from(data))]
+    if (!item || !note || this.#notes.has(name + data)) return undefined
+    this.#notes.add(name + data)
+    return { kind: 'notice crash', data: item.data, dueAt: note.dueAt }
   }
 
   #retryChange({ kind, name }: Write): Change | undefined {

@@ -67,7 +67,7 @@ export interface Item {
   readonly retryDelay: number | undefined
   /** Set until the item is promoted. Such an item has no position yet. */
   readonly delayedBy: 'put' | 'requeue' | undefined
-  /** The end of its delay, of its retry delay, or of the delay of a replacement. */
+  /** The end of its delay, of its backoff, or of the delay of a replacement. */
   readonly dueAt: number
   /**
    * True if `dueAt` comes from the consumers' `retryDelay`, which holds only while a consumer runs.
@@ -312,6 +312,11 @@ export class QueueModel {
   unlock(item: Item, isDeath = false): void {
     const deaths = item.deaths + Number(isDeath)
     this.#change(item, { holder: undefined, isReplaced: false, progress: undefined, deaths })
+  }
+
+  /** blame-model.ts has the rules for that time. */
+  backOff(item: Item, dueAt: number): void {
+    this.#change(item, { dueAt, awaitsRetry: false })
   }
 
   report(item: Item, progress: string | undefined): void {

@@ -86,7 +86,6 @@ export class Progress {
    * For each consumer: since when it has had capacity without a break, and the number of its runs.
    */
   readonly #consumers = new Map<Consumer, { freeAt: number; asks: boolean; runs: number }>()
-  #model: QueueModel | undefined
   #at = 0
   #calmAt = Infinity
   #startedAt = 0
@@ -135,7 +134,6 @@ export class Progress {
       if (isWritten && !jobs.has(place)) this.#failedItemEndedAt = at
     this.#pausedAt = model.isPausedUntilResume ? Math.min(this.#pausedAt, at) : Infinity
     this.#jobs = jobs
-    this.#model = model
   }
 
   /**
@@ -200,10 +198,6 @@ export class Progress {
     const { lagMs } = this.#timing
     const quietAt = Math.max(this.#startedAt, this.#calmAt)
     if (this.#at - quietAt <= IDLE_MS + lagMs) return
-    // For an item's final attempt, its session first finishes its other items.
-    const hasDeaths = this.#model?.items.some(({ deaths }) => deaths > 0) === true
-    if (hasDeaths && [...this.#jobs.values()].some(({ isRunning }) => isRunning))
-      return void (this.#startedAt = Math.max(this.#startedAt, this.#at))
     for (const [consumer, { freeAt, asks, runs }] of this.#consumers) {
       if (!asks || runs >= consumer.concurrency) continue
       for (const job of this.#jobs.values()) {
@@ -235,7 +229,7 @@ export class Progress {
       if (batch.some((run) => run.data === job.item.data)) continue
       const mayAlternate = mayStarve && (job.isWritten || started.isWritten)
       const waitedMs = this.#at - Math.max(job.freeAt, this.#calmAt)
-      // Another call of the session may have claimed an item for its final attempt.
+      // A job starts a little later after a crash, which its consumer stores first.
       ensure(
         waitedMs <= this.#timing.lagMs ||
           job.item.deaths > 0 ||
@@ -258,7 +252,7 @@ export class Progress {
     if (earlier !== undefined && earlier.surplus <= 0) passes.delete(consumer)
     if (!isRepeat && !passes.has(consumer)) return
     if (this.#at - readyAt <= this.#timing.lagMs || item.delayedBy !== undefined) return
-    if (item.holder !== undefined || item.deaths > 0 || this.#mayYield(waiting, consumer)) return
+    if (item.holder !== undefined || this.#mayYield(waiting, consumer)) return
     const locksByKind = { firstAttempts: 0, repeats: 0 }
     const own = passes.get(consumer) ?? {
       periods: [],

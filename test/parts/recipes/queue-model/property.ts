@@ -178,6 +178,7 @@ class QueueSubject implements Subject<Coordinator> {
     for (const endAt = now() + DRAIN_MS_MAX; !isEmpty; await advance(500)) {
       const { waiting, running, delayed } = (await queue.counts())!
       isEmpty = waiting + running + delayed === 0 || now() > endAt
+      if (delayed > 0) await clearSuspects(queue)
     }
     await draining
     await queue.list('dead')
@@ -199,4 +200,12 @@ class QueueSubject implements Subject<Coordinator> {
     const lagMs = 30 + 20 * networkLatencyMs + (hasClients ? 900 : 0)
     return replay(this.#history, retries, { earliestClock: EARLIEST_CLOCK, clockSkewMs, lagMs })
   }
+}
+
+/** Removes the jobs that back off after crashes, which can take hours. */
+async function clearSuspects(queue: RecordedQueue): Promise<void> {
+  const suspects = new Set<string>()
+  for await (const { data, error } of queue.queue.list('delayed'))
+    if (error?.includes('while processing this item')) suspects.add(String(data))
+  if (suspects.size > 0) await queue.changeAll('delayed', (data) => suspects.has(data))
 }

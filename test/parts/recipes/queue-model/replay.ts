@@ -221,6 +221,7 @@ class Replay {
     ensure(item, () => `${change.kind} of ${change.data}, which the model does not have`)
     if (change.kind === 'lock') return this.#lock(item, change.path, commit)
     if (change.kind === 'end retry delay') return this.#runNow(item, commit)
+    if (change.kind === 'notice crash') return this.#backOff(item, change.dueAt, commit)
     if (change.kind === 'progress')
       return this.#outcomes.report(item, this.#running.get(item.number), change.value)
     if (change.kind === 'end progress')
@@ -348,6 +349,12 @@ class Replay {
       () => `result: ${describeCall(call)} gave true, but the item had no delay: ${show(item)}`,
     )
     this.#model.endDelay(item)
+  }
+
+  #backOff(item: Item, dueAt: number, { time }: Commit): void {
+    if (dueAt <= time + this.#timing.clockSkewMs) return
+    ensure(item.deaths >= 2, () => `${item.data} backs off after ${item.deaths} crashes`)
+    this.#model.backOff(item, dueAt)
   }
 
   /** The removal of an item that has no lock. */

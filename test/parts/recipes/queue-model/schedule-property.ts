@@ -140,7 +140,13 @@ class SchedulesSubject implements Subject<Coordinator> {
         if (dice.chance(0.3)) throw new Error('no luck')
         if (dice.chance(0.3)) await item.requeue({ delay: dice.pick([0, 1200]) })
       },
-      { concurrency: 4, attempts: 2, onError: () => undefined, signal: ending.signal },
+      {
+        concurrency: 4,
+        attempts: 2,
+        deaths: Infinity,
+        onError: () => undefined,
+        signal: ending.signal,
+      },
     )
     working.catch(() => undefined)
     try {

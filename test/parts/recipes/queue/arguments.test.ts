@@ -173,7 +173,7 @@ test("a queue's invalid argument is refused with its name, its rule and its valu
 })
 
 test("a queue's options have their defaults, and accept Infinity where it means no limit", (t) => {
-  const rules = { attempts: 1, delayMs: 1000, deaths: 5, coordinateFinalAttempts: false }
+  const rules = { attempts: 1, delayMs: 1000, deaths: 5 }
   t.deepEqual(consume({ attempts: 1 }).rules, rules)
   t.like(consume({ attempts: 1, retryDelay: fail }).rules, rules)
   for (const retryDelay of [1, fail])

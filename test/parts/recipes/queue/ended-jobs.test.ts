@@ -2,11 +2,6 @@
 import test from 'ava'
 import { op } from '../../../../lib/index.js'
 import { Queue } from '../../../../lib/recipes/index.js'
-import {
-  deadLetterReason,
-  fetchCrashes,
-  isFinalAttempt,
-} from '../../../../lib/recipes/queue/consuming/retries.js'
 import { writingStep } from '../../../../lib/recipes/queue/management/bulk-changes.js'
 import { evictCompleted } from '../../../../lib/recipes/queue/outcomes/retention.js'
 import { warningsLike } from '../../../support.js'
@@ -212,40 +207,6 @@ test('a bulk call says when it may have changed some items', async (t) => {
     message: /it was aborted, and may have changed some of the items/,
   })
   await t.throwsAsync(step('SESSION_EXPIRED', false), { code: 'SESSION_EXPIRED' })
-})
-
-test('crashes make a dead letter only if the latest was alone, and its error counts the survivors', async (t) => {
-  const { zk } = await oneVoter(t)
-  await zk.multi([
-    op.create('/shared'),
-    op.create('/alone', 'alone'),
-    op.create('/lived'),
-    op.setData('/lived', 'alone'),
-  ])
-  await zk.create('/later', 'ceded')
-  const died = 'died while processing this item'
-  const lived =
-    "expired while processing this item. In 1 of these cases the process is known to have lived on: it was blocked or cut off for longer than 'sessionTimeout'"
-  const rows: [deaths: number, records: string[], isFinal: boolean, reason?: string][] = [
-    [1, [], false],
-    [3, ['/alone'], false],
-    [2, ['/alone'], true],
-    [2, ['/shared', '/gone'], true],
-    [2, ['/alone', '/later'], true],
-    [2, ['/gone', '/alone'], true],
-    [1, ['/alone'], true, `1 process has ${died}`],
-    [2, ['/shared', '/alone'], true, `2 processes have ${died}`],
-    [1, ['/lived'], true, `1 session has ${lived}`],
-    [2, ['/lived', '/shared'], true, `2 sessions have ${lived}`],
-  ]
-  for (const [deaths, crashRecords, isFinal, reason] of rows) {
-    const rules = { attempts: 1, delayMs: 0, deaths, coordinateFinalAttempts: false }
-    const crashes = await fetchCrashes({ session: zk, crashRecords })
-    t.deepEqual(
-      [isFinalAttempt(rules, crashRecords), deadLetterReason(rules, crashes)],
-      [isFinal, reason],
-    )
-  }
 })
 
 test("a computed backoff is bounded, and gives way to the job's own or to the default", async (t) => {

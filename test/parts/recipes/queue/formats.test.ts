@@ -78,7 +78,10 @@ test("the parts of a queue's names are read as they were written", (t) => {
 
 test("the versions of a queue's znodes tell failures, parking and survival", (t) => {
   const stats = [undefined, { version: 0 }, { version: 1 }]
-  t.deepEqual(stats.map(format.hasSurvived), [false, false, true])
+  t.deepEqual(
+    stats.map((stat) => format.hasSurvived(stat)),
+    [false, false, true],
+  )
   t.deepEqual(stats.map(format.hasMissingErrors), [false, false, true])
   t.deepEqual(
     stats.map((lock) => format.stateOf(lock, 5, 5)),

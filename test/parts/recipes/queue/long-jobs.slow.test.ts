@@ -107,26 +107,7 @@ for (const kind of ['replica', 'client'] as const) {
   )
 
   test.serial(
-    `a final attempt on a ${kind} waits for a job that outlives its session`,
-    async (t) => {
-      const { world, other, compute, consume, left, runs } = await start(t, kind)
-      const suspect = await new Queue(other, '/jobs').put('suspect')
-      await other.createPath(`${suspect!.replace('temporary', 'begun')}@1`, '')
-      const job = async (): Promise<void> => {
-        if (runs() > 1) return
-        await world.advance(500)
-        await compute()
-        await world.advance(JOB_MS)
-        t.is(runs(), 1)
-      }
-      void consume(job, { attempts: 3, deaths: 2, concurrency: 2 })
-      await world.advance(4 * JOB_MS)
-      t.deepEqual([runs(), left()], [2, []])
-    },
-  )
-
-  test.serial(
-    `a new worker on a ${kind} goes on beside a final attempt that has blocked`,
+    `a new worker on a ${kind} goes on beside a second attempt that has blocked, and does not bury it`,
     async (t) => {
       const { world, other, compute, consume, left, runs } = await start(t, kind)
       const queue = new Queue(other, '/jobs')
@@ -143,33 +124,32 @@ for (const kind of ['replica', 'client'] as const) {
     },
   )
 
-  for (const coordinateFinalAttempts of [false, true])
-    for (const hasSeenLoss of [false, true])
-      test.serial(
-        `a ${kind} awaits its final attempt that ${hasSeenLoss ? 'gives up' : 'succeeds'} in the next session${coordinateFinalAttempts ? ', if coordinated' : ''}`,
-        async (t) => {
-          const { world, other, compute, consume, left, runs } = await start(t, kind)
-          const queue = new Queue(other, '/jobs')
-          await other.createPath(`/jobs/begun/${left()[0]}@1`, '')
-          const job = async (item: QueueItem<Coordinator>): Promise<unknown> => {
-            if (runs() > 1) return undefined
-            await compute()
-            await queue.put('later')
-            await world.advance(JOB_MS)
-            t.is(runs(), coordinateFinalAttempts ? 2 : 1)
-            return hasSeenLoss && item.held
-          }
-          void consume(job, { attempts: 3, deaths: 2, concurrency: 2, coordinateFinalAttempts })
-          await world.advance(4 * JOB_MS)
-          const reasons = (await queue.deadLetters()).map(({ error }) => error.slice(0, 23))
-          t.deepEqual(reasons, hasSeenLoss ? ['2 sessions have expired'] : [])
-          t.deepEqual([runs(), itemNamesIn(other, '/jobs')], [2, []])
-        },
-      )
+  for (const hasSeenLoss of [false, true])
+    test.serial(
+      `a ${kind} awaits its second attempt that ${hasSeenLoss ? 'gives up' : 'succeeds'} in the next session`,
+      async (t) => {
+        const { world, other, compute, consume, left, runs } = await start(t, kind)
+        const queue = new Queue(other, '/jobs')
+        await other.createPath(`/jobs/begun/${left()[0]}@1`, '')
+        const job = async (item: QueueItem<Coordinator>): Promise<unknown> => {
+          if (runs() > 1) return undefined
+          await compute()
+          await queue.put('later')
+          await world.advance(JOB_MS)
+          t.is(runs(), 2)
+          return hasSeenLoss && item.held
+        }
+        void consume(job, { attempts: 3, deaths: 2, concurrency: 2 })
+        await world.advance(2 * JOB_MS + 65_000)
+        const reasons = (await queue.deadLetters()).map(({ error }) => error.slice(0, 23))
+        t.deepEqual(reasons, hasSeenLoss ? ['2 sessions have expired'] : [])
+        t.deepEqual([runs(), itemNamesIn(other, '/jobs')], [2, []])
+      },
+    )
 }
 
 test.serial(
-  'a new worker does not wait for a final attempt that was lost in an outage',
+  'a new worker does not wait for a second attempt that was lost in an outage',
   async (t) => {
     const { world, machine, client, other } = await simulated(t, { resume: true })
     const queue = new Queue(other, '/jobs')

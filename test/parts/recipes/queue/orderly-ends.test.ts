@@ -188,8 +188,11 @@ test('a late success removes the record of a will, and a late failure marks it',
   t.is(namesIn(zk, '/jobs/begun').length, 2)
   for (const end of ends) end()
   await world.advance(1000)
-  const records = namesIn(zk, '/jobs/begun').map((name) => zk.existsSync(`/jobs/begun/${name}`)!)
-  t.deepEqual(records.map(hasSurvived), [true])
+  const records = namesIn(zk, '/jobs/begun').map((name) => zk.getDataSync(`/jobs/begun/${name}`))
+  t.deepEqual(
+    records.map(({ stat, data }) => hasSurvived(stat, data)),
+    [true],
+  )
 })
 
 for (const end of ['close', 'shutdown']) {

@@ -164,11 +164,6 @@ test('wrong options of a queue are refused with their names', async (t) => {
     [/'concurrency'.*0/, () => queue.consume(consumer, { concurrency: 0 })],
     [/'timeout'.*NaN/, () => queue.consume(consumer, { timeout: Number.NaN })],
     [/'deaths'.*0/, () => queue.consume(consumer, { attempts: 1, deaths: 0 })],
-    [
-      /'coordinateFinalAttempts'.*2000/,
-      // @ts-expect-error -- not a boolean
-      () => queue.consume(consumer, { attempts: 1, coordinateFinalAttempts: 2000 }),
-    ],
   ] as const) {
     await t.throwsAsync(call, { code: 'BAD_ARGUMENTS', message: pattern })
   }

@@ -5,7 +5,7 @@ import { Deferred } from '../../../../lib/app/api/deferred.js'
 import type { Op } from '../../../../lib/app/api/op.js'
 import type { Coordinator } from '../../../../lib/index.js'
 import type { Queue } from '../../../../lib/recipes/index.js'
-import { Admission, RunningItems } from '../../../../lib/recipes/queue/consuming/admission.js'
+import { RunningItems } from '../../../../lib/recipes/queue/consuming/running-items.js'
 import { ConsumeLoop } from '../../../../lib/recipes/queue/consuming/consume-loop.js'
 import { LateResults } from '../../../../lib/recipes/queue/consuming/late-results.js'
 import { checkConsume } from '../../../../lib/recipes/queue/queue-options.js'
@@ -92,33 +92,6 @@ test("a key's next job is locked in the request that completes the previous one"
   await world.advance(500)
   await stop()
   t.deepEqual(offers, [1, 1, 1, 0])
-})
-
-test('a job is recorded as alone only in a final attempt', async (t) => {
-  const { world, zk } = await oneVoter(t)
-  for (const [workers, concurrency, expected] of [
-    [1, 1, '0 1alone 2'],
-    [1, 3, '0 1alone 2'],
-    [2, 1, '0 1alone 2'],
-  ] as const) {
-    const [queue, , crashed] = await filled(zk, 3)
-    await zk.create(`${crashed!.replace('items', 'begun')}@1`)
-    const runs: string[] = []
-    const admission = Admission.of(zk, queue.path)
-    const job: Parameters<typeof work>[1] = async (data, { place }) => {
-      await zk.sync('/')
-      t.is(admission.count, 1)
-      runs.push(
-        String(data) + (place.hasWill ? '' : String((await zk.getData(place.delivery!)).data)),
-      )
-    }
-    const stops = Array.from({ length: workers }, () =>
-      work(queue, job, { concurrency, attempts: 1, deaths: 2 }),
-    )
-    await world.until(() => runs.length === 3)
-    for (const stop of stops) await stop()
-    t.deepEqual([runs.join(' '), admission.listeners.size, admission.calls.count], [expected, 0, 0])
-  }
 })
 
 test('a worker ends if a result is refused, unless the refusal is harmless', async (t) => {
