@@ -86,15 +86,18 @@ for (const call of ['shared.zk.close().then(() => process.exit())', 'process.exi
 test.serial('a job that the default shutdown cuts off has not crashed', async (t) => {
   const { data, port, release, start, run } = await site(t)
   const program = withShutdown('')
-  // With a concurrency above 1, the lock has a will. One crash would make the job run alone.
+  // With a concurrency above 1, the lock has a will. A second crash would be reported.
   release('a', program.replace("is done')\n  })", "is done')\n  }, { concurrency: 2, deaths: 2 })"))
   const primary = await start('--dir', data, '--stop-timeout', '5s', '--drain-timeout', '0')
   const begun = (count: number) =>
     eventually('the jobs', () => primary.lines.length === count, HANG_MS)
   await Promise.all([request(port, '/job'), request(port, '/job')])
   await begun(2)
-  t.regex((await run('reload')).stderr, /has cut off .*the item/)
-  await begun(4)
+  for (const count of [4, 6]) {
+    t.regex((await run('reload')).stderr, /has cut off .*the item/)
+    await begun(count)
+  }
+  t.notRegex(primary.stderr, /while processing this item/)
   t.false(primary.lines.includes('the job is done'))
 })
 

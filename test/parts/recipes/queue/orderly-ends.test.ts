@@ -196,10 +196,10 @@ test('a late success removes the record of a will, and a late failure marks it',
 })
 
 for (const end of ['close', 'shutdown']) {
-  test(`after a ${end}, a client runs the jobs together`, async (t) => {
+  test(`after a ${end}, a client runs the jobs, which have no crash`, async (t) => {
     t.timeout(600_000 + 1000 * SEEDS)
     for (let seed = 1; seed <= SEEDS; seed++) {
-      const { world, worker, id } = await withWills(t, seed)
+      const { world, zk, worker, id } = await withWills(t, seed)
       const client = await new ClientMachine(new Gateways(world), 'rival').connect()
       const rival = work(client, '/jobs', 2, 2)
       await world.advance(100)
@@ -209,7 +209,8 @@ for (const end of ['close', 'shutdown']) {
           .then(() => world.advance(100))
           .then(() => world.kill(id))
       await world.advance(10_000)
-      t.is(rival.running.size, 2, `seed ${seed}`)
+      const crashes = namesIn(zk, '/jobs/begun').filter((name) => !name.endsWith(`@${client.id}`))
+      t.deepEqual([rival.running.size, crashes], [2, []], `seed ${seed}`)
       await client.close()
       await world.close()
     }
