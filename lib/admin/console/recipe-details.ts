@@ -219,9 +219,8 @@ export function itemFailuresOf(
   version: number,
 ): { readonly failures: number; readonly error?: string | undefined } {
   const [indexPath] = markerPathsOf(queue, item)
-  const failures =
-    version &&
-    failuresOf(item, version, indexPath === undefined ? {} : fieldsOf(session, indexPath))
+  const metadata = version === 0 || indexPath === undefined ? {} : fieldsOf(session, indexPath)
+  const failures = failuresOf(item, version, metadata)
   if (failures === 0) return { failures }
   return {
     failures,

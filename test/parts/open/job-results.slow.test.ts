@@ -162,6 +162,10 @@ inBoth(
     t.is((await queue.get('a'))?.progress, 1000)
     const [name] = zk.getChildrenSync('/queues/q/progress').children
     t.is(zk.existsSync(`/queues/q/progress/${name}`)?.version, 1)
+    await world.advance(2000)
+    reports[0]!('after the timeout')
+    await world.advance(500)
+    t.is((await queue.get('a'))?.progress, 1000)
     await world.until(() => reports.length === 2)
     reports[0]!('late')
     await world.advance(500)

@@ -30,6 +30,7 @@ import {
   LOCKS,
   RETRIES,
   crashNoteOf,
+  earlierCrashesOf,
   hasSurvived,
   itemOf,
   overrideName,
@@ -81,7 +82,7 @@ async function judge(
   if (isEarly && (await isBackingOff(locked, note.dueAt))) return { action: 'wait' }
   if (note?.isOpen === false) return { action: 'run' }
 
-  const count = records.length
+  const count = earlierCrashesOf(claim.item, locked.metadata) + records.length
   const isAlone = String(last.data) === ALONE
   // The record of a first crash may be a will, which does not tell when the attempt began.
   const mayDecide = count >= Math.max(deaths, 2) && String(last.data) !== CEDED && !isEarly
@@ -89,7 +90,7 @@ async function judge(
     !isAlone &&
     (!mayDecide || maySucceedLate || (await hasSuspects(locked, last.stat.czxid, !note)))
   const next = afterCrash({ count, lastAt: lockedAt, hasOtherSuspects, seed: stat.czxid }, deaths)
-  const reason = reasonOf(records)
+  const reason = reasonOf(count, records)
   if (next === 'dead') return { action: 'bury', reason }
 
   const isOpen = mayDecide && (note === undefined || maySucceedLate)
@@ -215,11 +216,8 @@ async function fetchOtherQueues(session: Coordinator, own: string): Promise<Set<
   return queues
 }
 
-function reasonOf(records: readonly CrashRecord[]): string {
-  const [count, survivors] = [
-    records.length,
-    records.filter(({ stat, data }) => hasSurvived(stat, data)).length,
-  ]
+function reasonOf(count: number, records: readonly CrashRecord[]): string {
+  const survivors = records.filter(({ stat, data }) => hasSurvived(stat, data)).length
   if (survivors === 0)
     return `${count === 1 ? '1 process has' : `${count} processes have`} died while processing this item`
   const sessions = count === 1 ? '1 session has' : `${count} sessions have`

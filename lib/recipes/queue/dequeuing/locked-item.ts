@@ -24,6 +24,7 @@ import {
   DEAD_LETTERS,
   LOCKS,
   truncated,
+  createdAtOf,
   deadLetterCreation,
   failureOf,
   parkingLockCreation,
@@ -72,10 +73,6 @@ export interface LockedItem extends FoundMetadata {
   readonly failures: number
   /** The item's data. The consumer gets a copy, which it may change. */
   readonly stored: Buffer
-}
-
-export function createdAtOf({ marker, stat }: LockedItem): number {
-  return (marker ?? stat).ctime
 }
 
 type Attempt = Pick<LockedItem, 'claim' | 'delivery' | 'hasWill'>
@@ -244,7 +241,7 @@ export async function bury(locked: LockedItem, data: Buffer, error: unknown): Pr
   const failure = {
     ...failureOf(error, locked.failures + 1),
     ...((isTight || locked.claim.index.hasQuota) && { stack: undefined }),
-    createdAt: createdAtOf(locked),
+    createdAt: createdAtOf(item, locked.marker ?? locked.stat),
     rider: metadataText(metadata) === '' ? undefined : metadata,
   }
   const opsFor = (kept: Failure): Op[] => [

@@ -28,7 +28,7 @@ import { withQuotaReserve } from '../../common/reserve.js'
 import { sleep } from '../../common/wait-for.js'
 import { DueTimer, TICK_MS, isInFuture } from './due-timer.js'
 import { multiInFolders } from '../znodes/queue-folders.js'
-import { itemCreation, itemPath, parseItemName } from '../znodes/queue-format.js'
+import { itemCreation, itemPath, parseItemName, withCreatedAt } from '../znodes/queue-format.js'
 import type { ItemStat, ItemName } from '../znodes/queue-format.js'
 import { logQueue } from '../queue-log.js'
 
@@ -251,11 +251,12 @@ class DelayScheduler {
   }
 
   async #replace(delayed: Delayed): Promise<void> {
-    const { name, czxid } = delayed
+    const { name, czxid, ctime } = delayed
+    const item = withCreatedAt(parseItemName(name)!, ctime)
     try {
       await this.#write(delayed, (path, data) => [
         op.delete(path),
-        itemCreation(this.#session, this.#queue, parseItemName(name)!, data, `${czxid}.0`),
+        itemCreation(this.#session, this.#queue, item, data, `${czxid}.0`),
       ])
       this.delete(name)
     } catch (error) {

@@ -17,6 +17,7 @@ import { dateOf } from '../../common/date.js'
 import { inSlices } from '../../common/slices.js'
 import {
   DEAD_LETTERS,
+  NO_HISTORY,
   failurePath,
   itemCreation,
   keyPrefixIn,
@@ -91,8 +92,9 @@ export class DeadLetter {
   }
 
   /**
-   * Puts the item back into the queue, behind all others of its priority and of its key. Its
-   * attempts are counted from the start again.
+   * Puts the item back into the queue, behind all others of its priority and of its key. It keeps
+   * its data and the options of its `put`, except `delay`. Its counts of failures and crashes
+   * restart at zero, and its `createdAt` is the time of this call.
    *
    * @throws ZooKeeperError `NODE_EXISTS` if another item with its id is in the queue. The dead
    *   letter then stays.
@@ -138,6 +140,7 @@ export async function retryDeadLetter(
     const unique = `${found.stat.czxid}.0`
     const anew: ItemName = {
       ...item,
+      ...NO_HISTORY,
       keyMarker: item.keyMarker && `${keyPrefixIn(item.keyMarker)}${unique},`,
     }
     const ops = [

@@ -27,6 +27,7 @@ import {
 import {
   LOCKS,
   DELIVERIES,
+  NO_HISTORY,
   RACE_CODES,
   RESERVED_FAILURES,
   RETRIES,
@@ -265,7 +266,14 @@ async function replacementOf(
     return [
       op.delete(path),
       metadataWrite(),
-      itemCreation(session, queue, item, fresh.data, `${stat.czxid}.0`, restMs),
+      itemCreation(
+        session,
+        queue,
+        { ...item, ...NO_HISTORY },
+        fresh.data,
+        `${stat.czxid}.0`,
+        restMs,
+      ),
     ]
   }
   const override = overrideName(item.name, stat.version + 1, fresh.delayMs)

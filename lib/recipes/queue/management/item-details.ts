@@ -10,7 +10,9 @@ import { fetchMetadata } from '../znodes/queue-folders.js'
 import {
   LOCKS,
   RETRIES,
+  createdAtOf,
   failuresOf,
+  mayHaveFailed,
   parseObject,
   pathIn,
   idAndKeyOf,
@@ -41,16 +43,16 @@ export interface ListedItem<T = Buffer> {
   readonly state: QueueState
   /** The number of attempts that have failed. */
   readonly attempts: number
-  /**
-   * The time of the `put`. For an item without an id and a key, it is reset when a delay ends and
-   * by a `requeue` that moves it.
-   */
+  /** The time of the `put`, or of the last retry as a dead letter. */
   readonly createdAt: Date | undefined
   /** For a delayed item: the end of its delay or of its backoff. */
   readonly dueAt: Date | undefined
   /** For a running item: the start of this attempt. */
   readonly startedAt: Date | undefined
-  /** The time of the last failure, if there was one. */
+  /**
+   * The time of the last failure, if there was one. This field, `error` and `stack` can be missing
+   * after a `requeue` with `delay` or `atEnd`.
+   */
   readonly failedAt: Date | undefined
   /**
    * The text of the last error, or the reason for a backoff after crashes. If more than 1,000 items
@@ -97,9 +99,9 @@ export async function fetchDetails(
   const isCrash = failure.isCrash === true && errorRecord!.stat.mzxid > stat.mzxid
   const { error, stack }: Partial<Failure> = attempts > 0 || isCrash ? failure : {}
   const times = {
-    createdAt: dateOf(marker?.ctime ?? stat.ctime),
+    createdAt: dateOf(createdAtOf(item, marker ?? stat)),
     startedAt: dateIf(true, lock?.ctime),
-    failedAt: dateIf(attempts > 0, stat.mtime),
+    failedAt: dateIf(attempts > 0 && mayHaveFailed(item, stat), stat.mtime),
   }
   const progress =
     lock && (await fetchProgress(session, progressPath(queue, item.name, lock.czxid)))

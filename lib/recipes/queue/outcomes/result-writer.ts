@@ -16,7 +16,7 @@ import type { Claim } from '../index/claim.js'
 import type { QueueItem } from '../dequeuing/queue-item.js'
 import { logJob } from '../queue-log.js'
 import { COMPLETED, completedPath, completionLine } from '../znodes/outcome-format.js'
-import { idAndKeyOf } from '../znodes/queue-format.js'
+import { createdAtOf, idAndKeyOf } from '../znodes/queue-format.js'
 import { completionOf } from '../dequeuing/locked-item.js'
 import { changeInOrder } from '../producing/call-order.js'
 
@@ -139,7 +139,7 @@ function smallRecordOf(item: Item, reason: string, evicts: boolean): JobRecord {
 
 function fieldsOf({ place, attempt }: Item, evicts: boolean): Parameters<typeof completionLine>[0] {
   const { claim, metadata, marker, stat, lockedAt } = place
-  const createdAt = (marker ?? stat).ctime
+  const createdAt = createdAtOf(claim.item, marker ?? stat)
   return {
     // The leader reads only the start of the line, which no result or value can imitate.
     ...(evicts && { evict: true, createdAt }),

@@ -91,11 +91,12 @@ export const ITEM_PREFIX = 'item-'
  * An item's name is `item-<priority>-<markers><number>`, and
  * `item-<priority>-after-<ms>-<markers><number>` during its delay. The number is a sequence number,
  * or `<zxid>.<count>` for a temporary item. The markers are `id=<id>,` and
- * `key=<key>,<zxid>.<count>,`, if the item has an id or a key (index/markers.ts). Other names are
- * ignored.
+ * `key=<key>,<zxid>.<count>,`, if the item has an id or a key (index/markers.ts). An item that has
+ * moved can have its `History` before the markers: `t<time in base 36>-`, `f<failures>-` and
+ * `c<crashes>-`. Other names are ignored.
  */
 const ITEM_NAME =
-  /^item-(\d{1,4})-(?:after-(\d+)-)?(id=[^,@]+,)?(key=[^,@]+,\d+\.\d+,)?(?:(-?\d{10,})|\d+\.\d+)$/
+  /^item-(\d{1,4})-(?:after-(\d+)-)?(?:t([\da-z]{1,10})-)?(?:f(\d+)-)?(?:c(\d+)-)?(id=[^,@]+,)?(key=[^,@]+,\d+\.\d+,)?(?:(-?\d{10,})|\d+\.\d+)$/
 /**
  * Apache ZooKeeper's sequence numbers end at 2³¹. A client that gets a number above this limit puts
  * only temporary items from then on, because their names need no sequence number. The remaining
@@ -140,8 +141,22 @@ export interface Markers {
   readonly keyMarker?: string | undefined
 }
 
+/**
+ * What an item keeps from its earlier znodes. A *move*, such as the end of a delay, replaces the
+ * znode, and so loses its stat and its delivery records. The name has the history, because that
+ * takes no further znode, and no byte of a quota.
+ */
+export interface History {
+  /** The time of the put. An item with a marker needs none, because the marker stays. */
+  readonly createdAt?: number | undefined
+  readonly failures?: number | undefined
+  readonly crashes?: number | undefined
+}
+
+export const NO_HISTORY: History = { createdAt: undefined, failures: undefined, crashes: undefined }
+
 /** The parsed name of an item's znode. */
-export interface ItemName extends Markers {
+export interface ItemName extends Markers, History {
   readonly name: string
   readonly priority: number
   /** The item is due this long after its znode was created. 0 if the item is not delayed. */
@@ -152,16 +167,22 @@ export interface ItemName extends Markers {
 }
 
 /** Returns the part of an item's name before its number. */
-export function itemNamePrefix(priority: number, delayMs: number, markers: Markers): string {
-  const label = `${ITEM_PREFIX}${String(priority).padStart(4, '0')}-`
-  return (delayMs === 0 ? label : `${label}after-${delayMs}-`) + markersOf(markers).join('')
+export function itemNamePrefix(priority: number, delayMs: number, item: Markers & History): string {
+  let label = `${ITEM_PREFIX}${String(priority).padStart(4, '0')}-`
+  if (delayMs !== 0) label += `after-${delayMs}-`
+  // In base 36, the time is no longer than most delays, whose end thus needs no space.
+  if (item.createdAt !== undefined) label += `t${item.createdAt.toString(36)}-`
+  if (item.failures) label += `f${item.failures}-`
+  if (item.crashes) label += `c${item.crashes}-`
+  return label + markersOf(item).join('')
 }
 
 /** @returns `undefined` if the name is not that of an item. */
 export function parseItemName(name: string): ItemName | undefined {
   const match = ITEM_NAME.exec(name)
   if (match === null) return undefined
-  const { 1: priority, 2: delayMs = 0, 3: idMarker, 4: keyMarker, 5: digits } = match
+  const { 1: priority, 2: delayMs = 0, 6: idMarker, 7: keyMarker, 8: digits } = match
+  const { 3: createdAt, 4: failures, 5: crashes } = match
   const number = digits === undefined ? undefined : Number(digits)
   // After its last number, Apache ZooKeeper gives negative ones to creates that overlap in time.
   const sequence = number !== undefined && number < 0 ? number >>> 0 : number
@@ -174,7 +195,20 @@ export function parseItemName(name: string): ItemName | undefined {
     isTemporary,
     idMarker,
     keyMarker,
+    createdAt: createdAt === undefined ? undefined : Number.parseInt(createdAt, 36),
+    failures: failures === undefined ? undefined : Number(failures),
+    crashes: crashes === undefined ? undefined : Number(crashes),
   }
+}
+
+/** @param stat That of the item's first marker, or else of the item. */
+export function createdAtOf({ createdAt }: History, stat: Pick<ItemStat, 'ctime'>): number {
+  return createdAt ?? stat.ctime
+}
+
+/** Prepares the move of an item whose znode has that `ctime`. */
+export function withCreatedAt(item: ItemName, ctime: number): ItemName {
+  return markersOf(item).length > 0 ? item : { ...item, createdAt: createdAtOf(item, { ctime }) }
 }
 
 export function markersOf({ idMarker, keyMarker }: Markers): string[] {
@@ -393,14 +427,22 @@ export function mayHaveFailed(
 
 /** Returns the number of failed attempts since the item was put or last replaced. */
 export function failuresOf(
-  { name, delayMs }: ItemName,
+  { name, delayMs, failures = 0 }: ItemName,
   version: number,
   { replaced }: JobMetadata,
 ): number {
   // A delayed item is written only to learn the leader's time.
-  if (delayMs > 0) return 0
+  if (delayMs > 0) return failures
   const isReplaced = replaced !== undefined && itemOf(replaced) === name
-  return isReplaced ? Math.max(version - versionOfOverride(replaced), 0) : version
+  return isReplaced ? Math.max(version - versionOfOverride(replaced), 0) : failures + version
+}
+
+/** Returns the number of crashes before the item's last move. A replacement resets it. */
+export function earlierCrashesOf(
+  { name, crashes = 0 }: ItemName,
+  { replaced }: JobMetadata,
+): number {
+  return replaced !== undefined && itemOf(replaced) === name ? 0 : crashes
 }
 
 /**

@@ -67,6 +67,7 @@ export interface Run {
   readonly token: number
   readonly lockZxid: number
   readonly attempt: number
+  readonly createdAt: number
   readonly startedAt: number
   /** A number stands for `requeue` with `atEnd` and that delay. */
   ending?: 'done' | 'fail' | 'bury' | 'unlock' | number

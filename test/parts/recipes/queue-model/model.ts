@@ -73,7 +73,11 @@ export interface Item {
    * True if `dueAt` comes from the consumers' `retryDelay`, which holds only while a consumer runs.
    */
   readonly awaitsRetry: boolean
+  /** The time of the put, or of the retry of a dead letter. */
+  readonly createdAt: number
   readonly failures: number
+  /** The failures before the last `requeue` that has moved it. They make it no repeat. */
+  readonly earlierFailures: number
   readonly deaths: number
   /** The session that has locked it. */
   readonly holder: number | undefined
@@ -90,6 +94,7 @@ export interface Item {
 const NO_ATTEMPTS = {
   awaitsRetry: false,
   failures: 0,
+  earlierFailures: 0,
   deaths: 0,
   holder: undefined,
   isReplaced: false,
@@ -153,7 +158,16 @@ export class QueueModel {
     if (present !== undefined)
       return options.replace === true ? this.#replace(now, present, data, options) : undefined
     const isTemporary = options.isTemporary === true
-    const item = this.#add({ data, id, key, priority, isTemporary, attempts, retryDelay })
+    const item = this.#add({
+      data,
+      id,
+      key,
+      priority,
+      isTemporary,
+      attempts,
+      retryDelay,
+      createdAt: now,
+    })
     return this.#moveToEnd(item, now, delay, 'put')
   }
 
@@ -166,6 +180,7 @@ export class QueueModel {
       attempts,
       retryDelay,
       failures: 0,
+      earlierFailures: 0,
       deaths: 0,
       awaitsRetry: false,
       isReplaced,
@@ -269,10 +284,10 @@ export class QueueModel {
    * `retryAll` does this for each dead letter, the oldest first. Returns `undefined` if the id is
    * in use.
    */
-  retry(letter: Item): Item | undefined {
+  retry(now: number, letter: Item): Item | undefined {
     if (this.withId(letter.id) !== undefined) return undefined
     this.remove(letter)
-    return this.#add(letter)
+    return this.#add({ ...letter, createdAt: now })
   }
 
   /** The effect of `take`, of `clear`, and of a dead letter's `delete`. */
@@ -363,11 +378,13 @@ export class QueueModel {
     })
   }
 
-  /** `requeue` with `atEnd` or a delay. The item keeps its id, and its place within its key. */
+  /** `requeue` with `atEnd` or a delay. The item keeps its counts, and its place in its key. */
   requeue(now: number, item: Item, delay: number): void {
     if (item.isReplaced) this.unlock(item)
     else {
-      const anew = this.#change(item, { ...NO_ATTEMPTS, isTemporary: true })
+      const { failures, deaths } = item
+      const counts = { failures, earlierFailures: failures, deaths }
+      const anew = this.#change(item, { ...NO_ATTEMPTS, ...counts, isTemporary: true })
       this.#moveToEnd(anew, now, delay, 'requeue')
     }
   }

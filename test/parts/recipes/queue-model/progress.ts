@@ -116,7 +116,7 @@ export class Progress {
     const keys = new Set<string | undefined>()
     for (const item of model.items) {
       const job = this.#jobs.get(item.place) ?? newJob(item)
-      job.isWritten ||= item.failures > 0 || item.data !== job.item.data
+      job.isWritten ||= item.failures > item.earlierFailures || item.data !== job.item.data
       // A client must read a replaced item again before it can lock it.
       if (item.data !== job.item.data) job.freeAt = Infinity
       job.item = item
@@ -290,5 +290,5 @@ function newJob(item: Item): Job {
 }
 
 function isSurelyRepeat({ item, ranIn }: Job, consumer: Consumer): boolean {
-  return item.failures > 0 || (item.isRepeat && ranIn.has(consumer))
+  return item.failures > item.earlierFailures || (item.isRepeat && ranIn.has(consumer))
 }

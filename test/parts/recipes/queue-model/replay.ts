@@ -453,7 +453,7 @@ class Replay {
       () => `${change.kind} of ${letter.data}, which nobody has asked for`,
     )
     if (change.kind !== 'revive') return this.#model.remove(letter)
-    const item = this.#model.retry(letter)
+    const item = this.#model.retry(commit.time, letter)
     ensure(item, () => `${letter.data} was revived, although its id is in the queue`)
     ensureStored(item, change.stored, commit)
   }
@@ -495,8 +495,8 @@ class Replay {
       () => `the lock at ${zxid} has the token ${token}, after ${last}`,
     )
     this.#lastToken = token
-    const seen = show([run.data, run.id, run.key, run.attempt])
-    const wanted = show([item.data, item.id, item.key, item.failures + 1])
+    const seen = show([run.data, run.id, run.key, run.attempt, run.createdAt])
+    const wanted = show([item.data, item.id, item.key, item.failures + 1, item.createdAt])
     ensure(seen === wanted, () => `a job has got ${seen}, but the model has ${wanted}`)
     // Only `consume` has a `retryDelay`.
     const earlyMs = item.awaitsRetry && !run.consumer.usesConsume ? 0 : item.dueAt - time

@@ -256,6 +256,7 @@ export class Workload {
     const seen = { data: String(item.data), id, key, path, attempt, token, lockZxid }
     const run: Run = {
       ...seen,
+      createdAt: item.createdAt.getTime(),
       consumer,
       startedAt: queue.user.now,
       endedAt: Infinity,

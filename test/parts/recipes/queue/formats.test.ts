@@ -21,7 +21,7 @@ const DELAYED = format.parseItemName('item-0012-after-250-id=ab,key=cd,12.34,56.
 const GRAMMARS: Record<string, [(text: string) => unknown, string, string]> = {
   item: [
     format.parseItemName,
-    `${NAME} item-1-12345678901 item-1-12.34`,
+    `${NAME} item-1-12345678901 item-1-12.34 item-1-after-5-tz0-f1-c2-12.34`,
     `x${NAME} ${NAME}x item-12345-1.1 item-1-123456789 item-1-id=a@b,1.1 item-1-key=k,1.1`,
   ],
   marker: [format.isMarker, 'id=ab, key=ab,12.34,', 'xid=a, id=a,x id=, id=a@b, key=a, key=a,1,'],

@@ -269,7 +269,7 @@ inBoth('onError gets each failure of a consumer, also a timeout', async (t, { wo
     },
   )
   consuming.catch(() => undefined)
-  await world.advance(3000)
+  await world.advance(63_000)
   t.deepEqual(errors, [
     ['Error', 1],
     ['TimeoutError', 2],

@@ -1,10 +1,14 @@
-// `requeue` with a delay, and with options that it cannot use.
+// `requeue` with a delay or with wrong options, and what a job keeps when it moves.
 import test from 'ava'
+import type { Coordinator } from '../../../../lib/index.js'
 import { Queue, RateLimiter } from '../../../../lib/recipes/index.js'
+import type { QueueItem } from '../../../../lib/recipes/index.js'
 import type { RequeueOptions } from '../../../../lib/recipes/queue/dequeuing/requeue-options.js'
 import { simulated } from '../../client/simulated.js'
 import { scene } from '../support.js'
 import { PersistentQueue, itemNamesIn, queueOfKind } from './item-kinds.js'
+import { work } from './small-state.js'
+import { withVoters } from './support.js'
 
 for (const temporary of [false, true]) {
   for (const who of ['client', 'other'] as const) {
@@ -25,7 +29,7 @@ for (const temporary of [false, true]) {
       t.is(String(await next.take()), 'second')
       const again = await next.takeLocked()
       t.is(String(again.data), 'first')
-      t.regex(again.path, /item-0001-\d/)
+      t.regex(again.path, /item-0001-/)
       t.is(Math.floor((world.now - start) / 1000), 5)
     })
   }
@@ -39,7 +43,7 @@ test('the process that has deferred an item promotes it, without any consumer', 
   queue.close()
   await item.requeue({ delay: 999.5 })
   await world.advance(2000)
-  t.regex(itemNamesIn(sessions[0], '/jobs').join(), /^item-0100-\d+\.\d+$/)
+  t.regex(itemNamesIn(sessions[0], '/jobs').join(), /^item-0100-(?!after)[^,]+$/)
 })
 
 test('a persistent item of an earlier release goes behind new items', async (t) => {
@@ -103,4 +107,70 @@ test('items with ids can be deferred below a full quota', async (t) => {
   void queue.consume((_, item) => (++runs <= 3 ? item.requeue({ delay: 1000 }) : undefined))
   await world.advance(5000)
   t.is(runs, 13)
+})
+
+for (const [name, options] of Object.entries({ 'no id': {}, 'an id': { id: 'a' } })) {
+  withVoters(1)(
+    `a job with ${name} keeps its data, time and attempts through delays and requeues`,
+    async (t, { world, queue, worker }) => {
+      const look = async (state: 'delayed' | 'waiting' | 'dead'): Promise<unknown[]> => {
+        const { value: job } = await queue.list(state).next()
+        return [job?.id, job?.createdAt?.getTime(), job?.attempts]
+      }
+      await queue.put('job', { ...options, delay: 1000 })
+      const [id, createdAt] = await look('delayed')
+      const steps = ['fail', { delay: 10_000 }, 'fail', { atEnd: true }, 'fail'] as const
+      const runs: unknown[][] = []
+      const job = (data: Buffer, item: QueueItem<Coordinator>): Promise<void> => {
+        const step = steps[runs.length]
+        runs.push([String(data), item.id, item.createdAt.getTime(), item.attempt])
+        data.fill(0)
+        return typeof step === 'object' ? item.requeue(step) : Promise.reject(new Error('no'))
+      }
+      const stop = work(worker, job, { attempts: 3, retryDelay: 100 })
+      await world.advance(5000)
+      t.deepEqual(await look('delayed'), [id, createdAt, 1])
+      await world.advance(10_000)
+      await stop()
+      t.deepEqual(
+        runs,
+        [1, 2, 2, 3, 3].map((attempt) => ['job', id, createdAt, attempt]),
+      )
+      t.deepEqual(await look('dead'), [id, createdAt, 3])
+
+      await queue.retryAll()
+      const [retriedId, retriedAt, attempts] = await look('waiting')
+      t.deepEqual([retriedId, attempts], [id, 0])
+      t.true(Number(retriedAt) > Number(createdAt) + 10_000)
+    },
+  )
+}
+
+test('a job keeps its crashes when it is postponed, until it is replaced', async (t) => {
+  const { world, sessions } = await scene(t)
+  const queue = new Queue<Coordinator>(sessions[1], '/jobs')
+  let doomed = sessions[0]
+  const crash = async (): Promise<void> => {
+    let hasStarted = false
+    const hang = (): Promise<void> => new Promise(() => (hasStarted = true))
+    work(new Queue<Coordinator>(doomed, '/jobs'), hang, { deaths: 2 })
+    await world.until(() => hasStarted)
+    await world.kill(1)
+    await world.restart(1)
+    doomed = await world.join(1)
+  }
+  const runs: string[] = []
+  for (const id of ['kept', 'replaced']) {
+    await queue.put(id, { id })
+    await crash()
+    await (await queue.takeLocked()).requeue({ delay: 1000 })
+    await world.advance(2000)
+    if (id === 'replaced') await queue.put(id, { id, replace: true })
+    await crash()
+    const stop = work(queue, (data) => void runs.push(String(data)), { deaths: 2 })
+    await world.advance(15_000)
+    await stop()
+  }
+  t.deepEqual(runs, ['replaced'])
+  t.like(await queue.get('kept'), { error: '2 processes have died while processing this item' })
 })

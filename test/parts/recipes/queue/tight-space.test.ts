@@ -161,8 +161,11 @@ test('a delay that cannot end warns once, and ends when it can', async (t) => {
   await permit(zk, '/stuck-delay/items', 31)
   await world.advance(1000)
   t.deepEqual(
-    [namesIn(zk, '/stuck-delay/items'), (await warnings()).length],
-    [['item-0100-0000000001'], 1],
+    [
+      namesIn(zk, '/stuck-delay/items').map((name) => name.includes('after-')),
+      (await warnings()).length,
+    ],
+    [[false], 1],
   )
 })
 
