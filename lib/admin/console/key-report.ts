@@ -4,8 +4,8 @@
  */
 import type { Session } from '../../app/session/session.js'
 import { ANY_RATE, RateLimiter, usedPointsOf } from '../../recipes/limits/rate-limiter.js'
-import { listKeysZnodes } from '../../recipes/store/key-znodes.js'
-import type { KeySetRef } from '../../recipes/store/key-znodes.js'
+import { listLogZnodes } from '../../recipes/log/log-znodes.js'
+import type { LogRef } from '../../recipes/log/log-znodes.js'
 import { Store } from '../../recipes/store/store.js'
 import { storedTextOf } from '../shown-text.js'
 import { valueFieldsOf } from '../shown-value.js'
@@ -71,7 +71,7 @@ export function limiterAt(session: Session, path: string): RateLimiter | undefin
     : undefined
 }
 
-function hasKeys(place: KeySetRef): boolean {
-  const { batches, others } = listKeysZnodes(place)
+function hasKeys(place: LogRef): boolean {
+  const { batches, others } = listLogZnodes(place)
   return batches.length + others.length > 0
 }

@@ -7,7 +7,7 @@ import { wholeState } from '../../app/view/whole-state.js'
 import { nameOf } from '../../core/protocol/path.js'
 import { StateBudget } from '../../recipes/common/budgets.js'
 import { ITEM_PREFIX } from '../../recipes/queue/znodes/queue-format.js'
-import { parseZnodeName } from '../../recipes/store/key-znodes.js'
+import { parseZnodeName } from '../../recipes/log/log-znodes.js'
 import { inSlices } from '../slices.js'
 import { visibilityFor } from '../visibility.js'
 import { OWN_STATE_SHARE } from '../../recipes/store/key-capacity.js'
@@ -162,7 +162,7 @@ async function scan(session: Session, { tally }: QueueCheck): Promise<Scan> {
     if (recipe === undefined) return
     if (recipe.kind === 'schedule') found.schedules.add(recipe.path)
     const keys = parseZnodeName(name)
-    if (keys === undefined) return
+    if (keys === undefined || keys.kind === 'queue') return
     const sizes: Sizes = found[keys.kind].get(recipe.path) ?? { bytes: 0, checkpoints: new Map() }
     found[keys.kind].set(recipe.path, sizes)
     const { dataLength } = znode.stat

@@ -8,9 +8,9 @@ import { fetchScheduleState } from '../../recipes/jobs/schedule-state.js'
 import type { ScheduleState } from '../../recipes/jobs/schedule-state.js'
 import { nextNumberOf } from '../../core/protocol/sequence.js'
 import { KeyCopy } from '../../recipes/store/key-copy.js'
-import { ReplicaSource } from '../../recipes/store/replica-source.js'
-import { listKeysZnodes } from '../../recipes/store/key-znodes.js'
-import type { KeysKind } from '../../recipes/store/key-znodes.js'
+import { ReplicaSource } from '../../recipes/log/replica-source.js'
+import { listLogZnodes } from '../../recipes/log/log-znodes.js'
+import type { LogKind } from '../../recipes/log/log-znodes.js'
 import { keptPath } from '../../recipes/topic/topic-messages.js'
 import { peekStat } from '../../recipes/common/reads.js'
 import { MESSAGES } from '../../recipes/common/znode-names.js'
@@ -244,10 +244,10 @@ export function rateOf(session: Session, path: string): RateReport | undefined {
   return taken === undefined || end === undefined ? undefined : { taken, end }
 }
 
-export function keysOf(session: Session, path: string, kind: KeysKind): KeysReport | undefined {
+export function keysOf(session: Session, path: string, kind: LogKind): KeysReport | undefined {
   const place = { session, path, kind }
   try {
-    const { batches, others } = listKeysZnodes(place)
+    const { batches, others } = listLogZnodes(place)
     const names = [...batches, ...others.map(({ name }) => name)]
     if (names.length === 0) return undefined
     let bytes = 0

@@ -6,7 +6,7 @@
  */
 import { decodeName } from '../../app/api/names.js'
 import { parseContender } from '../../recipes/common/contenders.js'
-import { parseZnodeName } from '../../recipes/store/key-znodes.js'
+import { parseZnodeName } from '../../recipes/log/log-znodes.js'
 import { PERMIT_LOGS } from '../../recipes/limits/permit-znodes.js'
 import { KAZOO_LABEL, LABEL, MESSAGES } from '../../recipes/common/znode-names.js'
 import {

@@ -1,27 +1,28 @@
 /**
  * Turns the znodes of a store or rate limiter into one checkpoint, for `vivarium export`. A TTL in
  * a batch counts from the creation of the batch's znode, so it would begin again with an import. A
- * checkpoint has the time at which each key expires. recipes/store/key-znodes.ts has the format.
+ * checkpoint has the time at which each key expires. recipes/log/log-znodes.ts has the format.
  */
 import { nameOf, parentOf } from '../../core/protocol/path.js'
 import { decodeCommands } from '../../recipes/store/key-commands.js'
-import { KeyTable } from '../../recipes/store/key-table.js'
+import type { StoredCommands } from '../../recipes/store/key-commands.js'
+import { KeyTable, versionOf } from '../../recipes/store/key-table.js'
+import type { KeyFields } from '../../recipes/store/key-table.js'
 import {
   ZXID_POSITIONS,
-  asKeysData,
+  asLogData,
   checkpointPath,
   checkpointText,
   isUnnumbered,
-  parseKeysData,
+  parseLogData,
   parseZnodeName,
-  versionOf,
-} from '../../recipes/store/key-znodes.js'
+} from '../../recipes/log/log-znodes.js'
 import type {
   CheckpointHead,
   CommandBatch,
-  KeysKind,
+  LogKind,
   ParsedName,
-} from '../../recipes/store/key-znodes.js'
+} from '../../recipes/log/log-znodes.js'
 import type { WireStat } from '../../shell/jute/records.js'
 
 /** The UTF-16 code units of a part, unless it has one key. It then fits every server's requests. */
@@ -40,7 +41,7 @@ type Stored = KeysZnode & { readonly stat: WireStat }
  * @param znodes All batches and checkpoints of one kind below one parent; at least one.
  * @throws ZooKeeperError BAD_DATA if a znode has another format.
  */
-export function checkpointOf(kind: KeysKind, znodes: readonly Stored[]): KeysZnode[] {
+export function checkpointOf(kind: LogKind, znodes: readonly Stored[]): KeysZnode[] {
   const keySet = { kind, path: parentOf(znodes[0]!.path) }
   const { table, position } = replay(znodes)
   const { rows, time, shiftMs } = table
@@ -82,9 +83,9 @@ function replay(znodes: readonly Stored[]): { table: KeyTable; position: number 
     const isByZxid = position >= ZXID_POSITIONS || isUnnumbered(name)
     const at = isByZxid ? ZXID_POSITIONS + Number(stat.czxid) : number
     if (at <= base) continue
-    asKeysData(path, () => {
-      const batch = parseKeysData(data) as CommandBatch
-      table.apply(decodeCommands(batch.commands), Number(stat.ctime), versionOf(at, batch))
+    asLogData(path, () => {
+      const batch = parseLogData(data) as CommandBatch<StoredCommands>
+      table.apply(decodeCommands(batch.commands), Number(stat.ctime), versionOf(at, batch.seen))
     })
     position = at
   }
@@ -93,8 +94,8 @@ function replay(znodes: readonly Stored[]): { table: KeyTable; position: number 
 
 /** Loads the keys of a part or a head. The replies to writers are left out with their sessions. */
 function load(table: KeyTable, { path, data, role }: Stored & ParsedName): void {
-  asKeysData(path, () => {
-    const { items, time, shiftMs } = parseKeysData(data) as CheckpointHead
+  asLogData(path, () => {
+    const { items, time, shiftMs } = parseLogData(data) as CheckpointHead<KeyFields>
     if (role === 'head') [table.time, table.shiftMs] = [time, shiftMs]
     for (const item of items)
       if (!('results' in item)) table.load(item[0], item[1], item[3] ?? Infinity, item[2])

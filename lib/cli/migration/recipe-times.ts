@@ -26,8 +26,9 @@ import {
 } from '../../recipes/queue/znodes/queue-format.js'
 import type { ItemName } from '../../recipes/queue/znodes/queue-format.js'
 import { decodeCommands } from '../../recipes/store/key-commands.js'
-import { parseZnodeName } from '../../recipes/store/key-znodes.js'
-import type { CommandBatch, Part } from '../../recipes/store/key-znodes.js'
+import type { StoredCommands } from '../../recipes/store/key-commands.js'
+import { parseZnodeName } from '../../recipes/log/log-znodes.js'
+import type { CommandBatch, Part } from '../../recipes/log/log-znodes.js'
 import type { WireStat } from '../../shell/jute/records.js'
 import { ignore } from '../../app/api/ignored-errors.js'
 import type { ImportZnode } from './import-scan.js'
@@ -186,7 +187,9 @@ function isOutOfOrder(siblings: readonly ImportZnode[]): boolean {
 function hasExpiry({ path, wanted }: ImportZnode): boolean {
   if (!hasKeys(nameOf(path))) return false
   try {
-    const content = JSON.parse(new TextDecoder().decode(wanted.data)) as CommandBatch | Part
+    const content = JSON.parse(new TextDecoder().decode(wanted.data)) as
+      | CommandBatch<StoredCommands>
+      | Part
     if ('items' in content)
       return content.items.some((item) => !('results' in item) && item[3] !== null)
     return decodeCommands(content.commands).some(

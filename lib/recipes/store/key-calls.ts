@@ -1,10 +1,6 @@
-/**
- * The unsettled calls of a store or rate limiter.
- *
- * They must be classes. After one burst of calls, V8 would allocate all objects of a literal in the
- * old generation (pretenuring), where each keeps its promises alive until a full collection.
- */
+/** An unsettled write of a store or rate limiter. ../log/log-calls.ts says why it is a class. */
 import type { BatchedCall, TimeoutOptions } from '../common/timeouts.js'
+import type { LogWrite } from '../log/log-calls.js'
 import type { Command } from './key-commands.js'
 import type { Result } from './key-table.js'
 import type { WriteGroup } from './pending-keys.js'
@@ -28,7 +24,7 @@ export interface CallOptions extends TimeoutOptions {
   readonly isOfCache?: boolean | undefined
 }
 
-export class Write {
+export class Write implements LogWrite {
   readonly command: Command
   readonly answer: BatchedCall<unknown>
   readonly evicts: boolean
@@ -60,25 +56,6 @@ export class Write {
   settle(result: Result): void {
     try {
       this.answer.resolve(this.#convert(result, this.command.key))
-    } catch (error) {
-      this.answer.reject(error)
-    }
-  }
-}
-
-/** A call that waits until the local copy is up to date. */
-export class Read {
-  readonly answer: BatchedCall<unknown>
-  readonly #result: () => unknown
-
-  constructor(result: () => unknown, answer: BatchedCall<unknown>) {
-    this.answer = answer
-    this.#result = result
-  }
-
-  settle(): void {
-    try {
-      this.answer.resolve(this.#result())
     } catch (error) {
       this.answer.reject(error)
     }

@@ -3,21 +3,20 @@
  * only decides how long a read waits until that copy is new enough.
  */
 import { handled } from '../../app/api/deferred.js'
-import { INTERRUPTED, ignoring } from '../../app/api/ignored-errors.js'
 import { microtask } from '../../app/api/microtask.js'
 import { abortable } from '../common/requests.js'
-import { rejectCall } from '../common/call-lifecycle.js'
-import { BatchedCall, SharedRequest } from '../common/timeouts.js'
+import { BatchedCall } from '../common/timeouts.js'
 import type { CallLimits } from '../common/timeouts.js'
-import { Read } from './key-calls.js'
+import { Read } from '../log/log-calls.js'
+import { answerReads } from '../log/log-reads.js'
 import type { KeyCopy } from './key-copy.js'
 import type { KeyWrites } from './key-writes.js'
-import { syncAhead } from './key-znodes.js'
-import type { KeySet } from './key-znodes.js'
+import { syncAhead } from '../log/log-znodes.js'
+import type { ReadableLog } from '../log/log-znodes.js'
 import type { PendingRead } from './read-order.js'
 
 export class KeyReads {
-  readonly #keySet: KeySet
+  readonly #keySet: ReadableLog
   readonly #copy: KeyCopy
   readonly #writes: KeyWrites
   /** The linearizable reads that share the next sync. */
@@ -28,7 +27,7 @@ export class KeyReads {
   #waiting = 0
   #endJob: (() => void) | undefined
 
-  constructor(keySet: KeySet, copy: KeyCopy, writes: KeyWrites) {
+  constructor(keySet: ReadableLog, copy: KeyCopy, writes: KeyWrites) {
     this.#keySet = keySet
     this.#copy = copy
     this.#writes = writes
@@ -74,19 +73,9 @@ export class KeyReads {
     if (!this.hasKeys) return this.inOrder(result, limits, ordered)
     return this.#start(result, limits, ordered, (read) => {
       this.#countWaiting(1)
-      void this.#answer([read], () => Promise.resolve()).then(() => this.#countWaiting(-1))
-    })
-  }
-
-  /** Answers reads that have reached the front of the queue of writes. Never rejects. */
-  answerInOrder(reads: readonly Read[], sending: Promise<boolean> | undefined): Promise<void> {
-    const keySet = this.#keySet
-    // A client's sync also refreshes its other caches.
-    if (sending === undefined || keySet.source.isRemote)
-      return this.#answer(reads, (signal) => syncAhead(keySet, signal), sending)
-    // The batch is committed after the reads were called, so it does the work of a sync.
-    return this.#answer(reads, async (signal) => {
-      if (!(await abortable(sending, signal))) await syncAhead(keySet, signal)
+      void answerReads(this.#keySet, this.#copy, [read], () => Promise.resolve()).then(() =>
+        this.#countWaiting(-1),
+      )
     })
   }
 
@@ -136,39 +125,10 @@ export class KeyReads {
     this.#collected = []
     const open = reads.filter(({ answer }) => answer.isOpen)
     if (open.length > 0)
-      await this.#answer(open, async (signal) => {
+      await answerReads(this.#keySet, this.#copy, open, async (signal) => {
         const isSynced = await abortable(this.#keySet.session.scope.syncUnordered(), signal)
         if (!isSynced) await syncAhead(this.#keySet, signal)
       })
     this.#countWaiting(-reads.length)
-  }
-
-  /** Settles the reads after one shared sync. Never rejects. */
-  async #answer(
-    reads: readonly Read[],
-    sync: (signal: AbortSignal | undefined) => Promise<void>,
-    sending?: Promise<unknown>,
-  ): Promise<void> {
-    const { session, source } = this.#keySet
-    const copy = this.#copy
-    const answers = reads.map(({ answer }) => answer)
-    const request = new SharedRequest(answers, false)
-    try {
-      const syncing = request.send(sync)
-      // The batch may need a retry, so the sync alone does not prove that the batch was written.
-      await (sending === undefined ? syncing : Promise.all([sending, syncing]))
-      copy.checkAccess()
-      const loading = copy.catchUp()
-      if (loading !== undefined) await loading
-      if (!source.isExact || !copy.isLoaded) session.scope.checkOpen()
-      // The next write then need not wait for the ACL.
-      if (!source.isPrepared)
-        await source.prepare()?.catch(ignoring('fetch the ACL of a store', 'NO_AUTH', INTERRUPTED))
-      if (copy.failure !== undefined) throw copy.failure
-      for (const read of reads) read.settle()
-    } catch (error) {
-      if (request.isAbandoned) return
-      for (const answer of answers) rejectCall(answer, session, undefined, error)
-    }
   }
 }

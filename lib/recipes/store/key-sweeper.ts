@@ -12,12 +12,12 @@ import { joinPath } from '../../core/protocol/path.js'
 import { StateBudget, heapBudget } from '../common/budgets.js'
 import { fetchChildren, fetchStat } from '../common/reads.js'
 import { sleep } from '../common/wait-for.js'
-import { IDLE_BYTES_PER_MS } from './compaction-policy.js'
-import { parseZnodeName } from './key-znodes.js'
-import type { KeySetRef } from './key-znodes.js'
+import { IDLE_BYTES_PER_MS } from '../log/compaction-policy.js'
+import { parseZnodeName } from '../log/log-znodes.js'
+import type { LogRef } from '../log/log-znodes.js'
 import { INTERRUPTED, SESSION_ENDED, ignore } from '../../app/api/ignored-errors.js'
 import { withoutContext } from '../../app/api/caller-context.js'
-import { log } from './key-log.js'
+import { storeLog as log } from '../log/debug-log.js'
 
 const TICK_MS = 2000
 const SETS_AT_ONCE = 32
@@ -40,7 +40,7 @@ const LIST_MS_PER_NAME = 30
 const HEAP_FACTOR = 10
 
 /** What a process remembers about an idle set. */
-export interface IdleSet<Saved> extends KeySetRef {
+export interface IdleSet<Saved> extends LogRef {
   /** The path's `pzxid` at the last poll. It changes with each write to the set. */
   pzxid?: number | undefined
   /**
@@ -71,12 +71,12 @@ interface Entry<Saved> extends IdleSet<Saved> {
 
 /** The sets that the session has open. */
 interface OpenSets {
-  has(keySet: KeySetRef): boolean
+  has(keySet: LogRef): boolean
   /**
    * Opens the set, which removes it from the sweeper, and compacts it. The set adds itself again
    * when it closes.
    */
-  sweep(keySet: KeySetRef): Promise<void>
+  sweep(keySet: LogRef): Promise<void>
 }
 
 export class KeySweeper<Saved> {
@@ -103,7 +103,7 @@ export class KeySweeper<Saved> {
   }
 
   /** Stops tracking a set, and returns the state that it has saved. */
-  remove(keySet: KeySetRef): Saved | undefined {
+  remove(keySet: LogRef): Saved | undefined {
     const key = entryIdOf(keySet)
     const entry = this.#entries.get(key)
     if (entry === undefined) return undefined
@@ -117,7 +117,7 @@ export class KeySweeper<Saved> {
    * Until the session ends, also sweeps the sets at the children of `path`, even if the session has
    * never used them. Never rejects.
    */
-  async sweepChildren({ session, path: parent, kind }: KeySetRef): Promise<void> {
+  async sweepChildren({ session, path: parent, kind }: LogRef): Promise<void> {
     for (let pauseMs = TICK_MS; await this.#pause(pauseMs);) {
       const names = await fetchChildren(session, parent).catch((error: unknown) => {
         ignore(error, 'list the stores', 'NO_AUTH', INTERRUPTED)
@@ -223,7 +223,7 @@ export class KeySweeper<Saved> {
   }
 }
 
-function entryIdOf({ session, path, kind }: KeySetRef): string {
+function entryIdOf({ session, path, kind }: LogRef): string {
   return kind + session.scope.toTreePath(path)
 }
 
@@ -231,7 +231,7 @@ function entryIdOf({ session, path, kind }: KeySetRef): string {
  * Returns the total size of the set's znodes; 0 if it has none, as when the path belongs to another
  * recipe.
  */
-async function storedBytesOf({ session, path, kind }: KeySetRef): Promise<number> {
+async function storedBytesOf({ session, path, kind }: LogRef): Promise<number> {
   const names = await fetchChildren(session, path)
   const own = names.filter((name) => parseZnodeName(name)?.kind === kind)
   const stats = await Promise.all(own.map((name) => fetchStat(session, joinPath(path, name))))

@@ -3,7 +3,7 @@ import test from 'ava'
 import { storeTtlOf } from '../../../lib/adapters/backend.js'
 import { payloadBytesOf } from '../../../lib/recipes/common/multis.js'
 import { batchSizeMax } from '../../../lib/recipes/limits/permit-znodes.js'
-import { idleMsOf } from '../../../lib/recipes/store/compaction-policy.js'
+import { idleMsOf } from '../../../lib/recipes/log/compaction-policy.js'
 import { bytesAtMost } from '../../../lib/recipes/store/key-commands.js'
 import { heapBytesOf } from '../../../lib/recipes/store/key-table.js'
 

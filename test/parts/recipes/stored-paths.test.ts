@@ -8,7 +8,7 @@ import { timerPath } from '../../../lib/recipes/queue/schedules/schedule-format.
 import { jobIdOf } from '../../../lib/recipes/queue/schedules/schedule-options.js'
 import * as outcome from '../../../lib/recipes/queue/znodes/outcome-format.js'
 import * as queue from '../../../lib/recipes/queue/znodes/queue-format.js'
-import { checkpointPath, lockPath } from '../../../lib/recipes/store/key-znodes.js'
+import { checkpointPath, lockPath } from '../../../lib/recipes/log/log-znodes.js'
 import { keptPath, subscribersPath } from '../../../lib/recipes/topic/topic-messages.js'
 import { scene } from './support.js'
 

@@ -216,8 +216,8 @@ export const RECIPES: readonly Bug[] = [
     description: 'a default read does not sync',
     edits: [
       [
-        'recipes/store/key-reads.js',
-        '(signal) => syncAhead(keySet, signal), sending',
+        'recipes/log/log-reads.js',
+        '(signal) => syncAhead(log, signal), sending',
         '() => Promise.resolve(), sending',
       ],
     ],

@@ -13,7 +13,7 @@ import {
 } from '../../../lib/core/protocol/sequence.js'
 import { op } from '../../../lib/index.js'
 import { replaceData } from '../../../lib/recipes/common/requests.js'
-import { ClientSource } from '../../../lib/recipes/store/client-source.js'
+import { ClientSource } from '../../../lib/recipes/log/client-source.js'
 import { TopicSubscribers } from '../../../lib/recipes/topic/topic-subscribers.js'
 import { Lock, Semaphore, Store, Topic } from '../../../lib/recipes/index.js'
 import type { Queue } from '../../../lib/recipes/index.js'

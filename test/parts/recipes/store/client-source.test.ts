@@ -3,17 +3,17 @@ import test from 'ava'
 import { Deferred } from '../../../../lib/app/api/deferred.js'
 import { ZOOKEEPER_SEQUENCE_HIGH } from '../../../../lib/core/protocol/sequence.js'
 import type { Stat } from '../../../../lib/recipes/common/persistent-watch.js'
-import { ClientSequence } from '../../../../lib/recipes/store/client-sequence.js'
-import { ClientSource } from '../../../../lib/recipes/store/client-source.js'
-import { breakHold } from '../../../../lib/recipes/store/key-compaction.js'
-import { KeyMirror } from '../../../../lib/recipes/store/key-mirror.js'
-import type { KeySetRef } from '../../../../lib/recipes/store/key-znodes.js'
+import { ClientSequence } from '../../../../lib/recipes/log/client-sequence.js'
+import { ClientSource } from '../../../../lib/recipes/log/client-source.js'
+import { breakHold } from '../../../../lib/recipes/log/compaction.js'
+import { LogMirror } from '../../../../lib/recipes/log/log-mirror.js'
+import type { LogRef } from '../../../../lib/recipes/log/log-znodes.js'
 import { errorWith, fakeSession } from '../fake-session.js'
 
 const HALF = 2 ** 30
 const statOf = (next: number, czxid = 1): Stat =>
   ({ cversion: 2 * next, numChildren: 0, czxid, aversion: 0 }) as Stat
-const keySetOf = (session: KeySetRef['session']): KeySetRef => ({
+const keySetOf = (session: LogRef['session']): LogRef => ({
   session,
   path: '/s',
   kind: 'store',
@@ -158,7 +158,7 @@ test('a client that cannot catch up holds the compaction lock for three round tr
     return sent.splice(0).join(' ')
   }
   session.clock.now = 5000
-  const mirror = new KeyMirror(keySetOf(session))
+  const mirror = new LogMirror(keySetOf(session))
   t.true(mirror.isOutrun)
   const waits = Promise.all([mirror.whenExact(), mirror.whenExact()])
   t.is(

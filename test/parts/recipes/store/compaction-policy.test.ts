@@ -4,12 +4,12 @@ import {
   isDueInBackground,
   planWrite,
   tightLogShareOf,
-} from '../../../../lib/recipes/store/compaction-policy.js'
+} from '../../../../lib/recipes/log/compaction-policy.js'
 import type {
   Contents,
   LogState,
   WritePlan,
-} from '../../../../lib/recipes/store/compaction-policy.js'
+} from '../../../../lib/recipes/log/compaction-policy.js'
 
 const MIB = 2 ** 20
 

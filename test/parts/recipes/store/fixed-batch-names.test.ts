@@ -1,6 +1,6 @@
 /** The names under which a store writes its batches. Other releases find them by these names. */
 import test from 'ava'
-import { createBatch } from '../../../../lib/recipes/store/key-znodes.js'
+import { createBatch } from '../../../../lib/recipes/log/log-znodes.js'
 
 test('a batch has a fixed name, with the digits of its session when the numbers are used up', (t) => {
   for (const [kind, isExhausted, id, path, seen] of [

@@ -12,8 +12,8 @@ import {
   acknowledgeReplies,
   checkWriter,
   dropReplies,
-} from '../../../../lib/recipes/store/key-replies.js'
-import type { ReplyCache } from '../../../../lib/recipes/store/key-replies.js'
+} from '../../../../lib/recipes/log/replies.js'
+import type { ReplyCache } from '../../../../lib/recipes/log/replies.js'
 import { KeyTable, Row, growthOf } from '../../../../lib/recipes/store/key-table.js'
 import type { Stored } from '../../../../lib/recipes/store/key-table.js'
 import {
@@ -21,12 +21,12 @@ import {
   createBatch,
   createCheckpointPart,
   isBySequence,
-  listKeysZnodes,
+  listLogZnodes,
   parseZnodeName,
   positionAfter,
-  readKeysZnode,
-} from '../../../../lib/recipes/store/key-znodes.js'
-import type { KeySet } from '../../../../lib/recipes/store/key-znodes.js'
+  readLogZnode,
+} from '../../../../lib/recipes/log/log-znodes.js'
+import type { ReadableLog } from '../../../../lib/recipes/log/log-znodes.js'
 import { ExpiredKeys } from '../../../../lib/recipes/store/local-reads.js'
 import { decodeValue, encodeValue } from '../../../../lib/recipes/store/store-values.js'
 import { op } from '../../../../lib/app/api/op.js'
@@ -36,14 +36,14 @@ const batch = (number: number, digits = 10): string =>
   `store-batch-${String(number).padStart(digits, '0')}`
 
 /** The czxids of the children count from 1. */
-function keySetOf(children: string[], source: object = {}): KeySet {
+function keySetOf(children: string[], source: object = {}): ReadableLog {
   const paths = ['/s', ...children.map((name) => `/s/${name}`)]
   const local = {
     existsSync: (path: string) => (paths.includes(path) ? { czxid: paths.indexOf(path) } : null),
     getChildrenSync: () => ({ children: children.toReversed() }),
   }
   const session = fakeSession({ local, timeout: 4000, uniqueId: () => [35, 36] })
-  return { session, path: '/s', kind: 'store', source: source as KeySet['source'] }
+  return { session, path: '/s', kind: 'store', source: source as ReadableLog['source'] }
 }
 
 test('only the exact names of a key set are parsed and listed', (t) => {
@@ -60,7 +60,7 @@ test('only the exact names of a key set are parsed and listed', (t) => {
     misses.push(`store${name}`, `${name}x`)
   }
   for (const name of misses) t.is(parseZnodeName(name), undefined, name)
-  t.deepEqual(listKeysZnodes(keySetOf([...misses, 'limits-keys-1'])), { batches: [], others: [] })
+  t.deepEqual(listLogZnodes(keySetOf([...misses, 'limits-keys-1'])), { batches: [], others: [] })
 })
 
 test('batches are ordered by number, and by creation once the numbers have run out', (t) => {
@@ -76,7 +76,7 @@ test('batches are ordered by number, and by creation once the numbers have run o
   ]
   for (const [created, sorted, isStrict] of rows) {
     const keySet = keySetOf(created)
-    const znodes = listKeysZnodes(keySet)
+    const znodes = listLogZnodes(keySet)
     t.deepEqual([znodes.batches, isBySequence(keySet, znodes)], [sorted, isStrict])
   }
   const negative = 'store-batch--2147483648'
@@ -106,7 +106,7 @@ test('batches and checkpoints have format 2 only without sequence numbers', (t) 
   }
   const read = (format: number): string => {
     const local = { getDataSync: () => ({ data: JSON.stringify({ format }) }) }
-    return readKeysZnode(fakeSession({ local }), '/z', () => 'read')
+    return readLogZnode(fakeSession({ local }), '/z', () => 'read')
   }
   t.deepEqual([read(1), read(2)], ['read', 'read'])
   const message = '/z does not hold the keys of a store or a rate limiter'

@@ -4,8 +4,8 @@ import type { ExecutionContext } from 'ava'
 import type { Op } from '../../../../lib/app/api/op.js'
 import { RateLimiter, Store } from '../../../../lib/recipes/index.js'
 import { decodeCommands } from '../../../../lib/recipes/store/key-commands.js'
-import type { Command } from '../../../../lib/recipes/store/key-commands.js'
-import type { CommandBatch } from '../../../../lib/recipes/store/key-znodes.js'
+import type { Command, StoredCommands } from '../../../../lib/recipes/store/key-commands.js'
+import type { CommandBatch } from '../../../../lib/recipes/log/log-znodes.js'
 import { SharedKeys } from '../../../../lib/recipes/store/shared-keys.js'
 import { warningsLike } from '../../../support.js'
 import { oneVoter } from '../one-voter.js'
@@ -19,7 +19,7 @@ const outcomesOf = (...calls: Promise<unknown>[]): Promise<unknown[]> =>
 
 function commandsOf([first]: readonly Op[]): Command[] {
   if (first?.kind !== 'create' || !first.data) return []
-  return decodeCommands((JSON.parse(String(first.data)) as CommandBatch).commands)
+  return decodeCommands((JSON.parse(String(first.data)) as CommandBatch<StoredCommands>).commands)
 }
 
 async function start(t: ExecutionContext) {

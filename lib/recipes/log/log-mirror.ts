@@ -1,7 +1,7 @@
 /**
- * A client's cache of the znodes of one store or rate limiter (key-znodes.ts).
+ * A client's cache of the znodes of one log (log-znodes.ts).
  *
- * The cached children describe the keys only while the cache is consistent, that is, shows one
+ * The cached children describe the table only while the cache is consistent, that is, shows one
  * point in time (`isExact`). Otherwise it could lack both a batch that a compaction has deleted and
  * the checkpoint that replaces the batch. If compactions follow each other within a round trip, the
  * cache never becomes consistent. The client then takes the compaction lock until it has caught up.
@@ -14,9 +14,10 @@ import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Mirror } from '../../app/session/state/mirror.js'
 import { deleteOwn } from '../common/contender-znodes.js'
 import { INTERRUPTED, ignore } from '../../app/api/ignored-errors.js'
-import { log } from './key-log.js'
-import { lockPath } from './key-znodes.js'
-import type { KeySetRef } from './key-znodes.js'
+import type { Log } from '../../app/api/log.js'
+import { debugLogOf } from './debug-log.js'
+import { lockPath } from './log-znodes.js'
+import type { LogRef } from './log-znodes.js'
 
 /**
  * A client that holds the lock releases it after this many round trips without a consistent cache.
@@ -34,9 +35,10 @@ const OUTRUN_MS = 2000
  */
 export const HOLD = 'hold'
 
-export class KeyMirror {
+export class LogMirror {
   readonly #session: Coordinator
   readonly #path: string
+  readonly #debugLog: Log
   readonly #lock: string
   readonly #mirror: Mirror
   #change: Deferred<void> | undefined
@@ -44,11 +46,12 @@ export class KeyMirror {
   #isSeeking = false
   #heldAt = -Infinity
 
-  constructor(keySet: KeySetRef) {
-    const { session, path } = keySet
+  constructor(log: LogRef) {
+    const { session, path } = log
     this.#session = session
     this.#path = path
-    this.#lock = lockPath(keySet)
+    this.#debugLog = debugLogOf(log)
+    this.#lock = lockPath(log)
     this.#mirror = session.mirror(path, 'atomicSubtree', {
       onState: () => (this.#mirror.isExact ? this.#wake() : undefined),
     })
@@ -93,7 +96,7 @@ export class KeyMirror {
     } catch (error) {
       // The session has ended, or may not take the lock. The cache then becomes consistent when the
       // compactions pause.
-      ignore(error, 'block the compactions of a store', 'NO_AUTH', 'NO_NODE', INTERRUPTED)
+      ignore(error, 'block the compactions of a log', 'NO_AUTH', 'NO_NODE', INTERRUPTED)
     }
     this.#isSeeking = false
   }
@@ -112,7 +115,10 @@ export class KeyMirror {
       })
     } while (made === undefined && this.#change !== undefined)
     if (made === undefined) return
-    log.debug('%s: this client blocks compactions until it has read all batches', this.#path)
+    this.#debugLog.debug(
+      '%s: this client blocks compactions until it has read all batches',
+      this.#path,
+    )
     try {
       for (let waits = 0; waits < WAITS_MAX && (await this.#isStillInexact());) waits += 1
     } finally {

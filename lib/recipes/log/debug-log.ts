@@ -1,14 +1,21 @@
-/**
- * The debug log of stores and keyed rate limiters. It has counts, but never keys, which are often
- * secrets.
- */
+/** The debug log of each kind of log. It has counts, but never keys, which are often secrets. */
 import { codeOf, reasonOf } from '../../core/base/kind.js'
 import { Log, errorName } from '../../app/api/log.js'
 import { parentOf } from '../../core/protocol/path.js'
-import type { Coordinator } from '../../app/session/coordinator.js'
 import { peekStat } from '../common/reads.js'
+import type { LogKind, LogRef } from './log-znodes.js'
 
-export const log: Log = new Log('store')
+export const storeLog: Log = new Log('store')
+
+const DEBUG_LOGS: Readonly<Record<LogKind, Log>> = {
+  store: storeLog,
+  limits: storeLog,
+  queue: new Log('queue'),
+}
+
+export function debugLogOf({ kind }: Pick<LogRef, 'kind'>): Log {
+  return DEBUG_LOGS[kind]
+}
 
 /**
  * Describes the failure of a batch, a load or a compaction. Two codes come with their message,
@@ -23,13 +30,15 @@ export function failureText(error: unknown): string {
 }
 
 /**
- * Logs the quota that covers a key set, because a refusal does not name it. A client could only
+ * Logs the quota that covers a log, because a refusal does not name it. A client could only
  * find it by a request.
  */
-export function logQuota(session: Coordinator, path: string): void {
-  if (!log.isEnabled || !session.hasWholeTree) return
+export function logQuota(log: LogRef): void {
+  const { session, path } = log
+  const debugLog = debugLogOf(log)
+  if (!debugLog.isEnabled || !session.hasWholeTree) return
   for (let at = session.scope.toTreePath(path); at !== '/'; at = parentOf(at)) {
     if (peekStat(session.whole, `/zookeeper/quota${at}/zookeeper_limits`))
-      log.debug('%s: is limited by the quota of %s, which getQuota shows', path, at)
+      debugLog.debug('%s: is limited by the quota of %s, which getQuota shows', path, at)
   }
 }

@@ -1,5 +1,5 @@
 /**
- * The `KeySource` of a client. It combines the cached znodes (key-mirror.ts) with what a writer
+ * The `LogSource` of a client. It combines the cached znodes (log-mirror.ts) with what a writer
  * must fetch from the server: the path's ACL, and its next sequence number (client-sequence.ts).
  */
 import type { Acl } from '../../core/protocol/acl.js'
@@ -9,12 +9,12 @@ import type { Stat } from '../common/persistent-watch.js'
 import { peekStat } from '../common/reads.js'
 import { maskedAclError, readAcl, throwUnlessUnknown } from '../common/inherited-acl.js'
 import { ClientSequence } from './client-sequence.js'
-import { KeyMirror } from './key-mirror.js'
-import type { KeySource } from './key-source.js'
-import { storedIdOf } from './key-znodes.js'
-import type { KeySetRef, StoredId } from './key-znodes.js'
+import { LogMirror } from './log-mirror.js'
+import type { LogSource } from './log-source.js'
+import { storedIdOf } from './log-znodes.js'
+import type { LogRef, StoredId } from './log-znodes.js'
 
-export class ClientSource extends KeyMirror implements KeySource {
+export class ClientSource extends LogMirror implements LogSource {
   readonly isRemote = true
   readonly #session: Coordinator
   readonly #path: string
@@ -26,11 +26,11 @@ export class ClientSource extends KeyMirror implements KeySource {
   #maskedFor: unknown
   #preparing: Promise<void> | undefined
 
-  constructor(keySet: KeySetRef) {
-    super(keySet)
-    this.#session = keySet.session
-    this.#path = keySet.path
-    this.#sequence = new ClientSequence(keySet)
+  constructor(log: LogRef) {
+    super(log)
+    this.#session = log.session
+    this.#path = log.path
+    this.#sequence = new ClientSequence(log)
   }
 
   get stat(): Stat | undefined {

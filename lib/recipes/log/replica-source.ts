@@ -1,24 +1,24 @@
-/** The `KeySource` of a replica. Its tree is always consistent, so there is nothing to wait for. */
+/** The `LogSource` of a replica. Its tree is always consistent, so there is nothing to wait for. */
 import { OPEN_ACL } from '../../core/protocol/acl.js'
 import type { Acl } from '../../core/protocol/acl.js'
-import type { KeySource } from './key-source.js'
-import type { KeySetRef, StoredId } from './key-znodes.js'
+import type { LogSource } from './log-source.js'
+import type { LogRef, StoredId } from './log-znodes.js'
 
-export class ReplicaSource implements KeySource {
+export class ReplicaSource implements LogSource {
   readonly isRemote = false
   readonly isExact = true
   readonly isOutrun = false
   readonly isPrepared = true
   readonly isExhausted = false
-  readonly #scope: KeySetRef['session']['scope']
+  readonly #scope: LogRef['session']['scope']
   readonly #path: string
 
-  constructor({ session, path }: KeySetRef) {
+  constructor({ session, path }: LogRef) {
     this.#scope = session.scope
     this.#path = path
   }
 
-  get stat(): KeySource['stat'] {
+  get stat(): LogSource['stat'] {
     return this.#scope.peek(this.#path)
   }
 

@@ -1,9 +1,9 @@
 /**
- * Decides when the log of a store or rate limiter is compacted. These are pure functions:
- * shared-keys.ts collects their inputs, and carries out their decisions.
+ * Decides when a log is compacted. These are pure functions: compactor.ts and the owner of the log
+ * collect their inputs, and carry out their decisions.
  */
 
-/** The rate limit for background work on one set, in bytes read or written per ms. */
+/** The rate limit for background work on one log, in bytes read or written per ms. */
 export const IDLE_BYTES_PER_MS = 20
 /** The log is compacted when it is larger than this size, and larger than a checkpoint. */
 const LOG_BYTES_MIN = 1024 * 1024

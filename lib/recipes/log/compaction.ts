@@ -1,8 +1,8 @@
 /**
- * Log compaction for a store or rate limiter: replaces the batches of commands by a checkpoint,
- * which is a snapshot of all keys (key-znodes.ts). An ephemeral serves as a lock, so that one
- * session compacts at a time. Each write checks that lock, so a session that has lost it can write
- * no more. The znodes describe the same keys after each step, so a process may crash at any point.
+ * Log compaction: replaces the batches of commands by a checkpoint (log-znodes.ts). An ephemeral
+ * serves as a lock, so that one session compacts at a time. Each write checks that lock, so a
+ * session that has lost it can write no more. The znodes describe the same table after each step,
+ * so a process may crash at any point.
  */
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { assert } from '../../core/base/assert.js'
@@ -12,25 +12,26 @@ import { checkSameZnode, op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import { deleteOwn } from '../common/contender-znodes.js'
 import { notReady, isThere } from '../common/reads.js'
-import { dropReplies } from './key-replies.js'
-import type { KeyCopy } from './key-copy.js'
-import { HOLD } from './key-mirror.js'
-import type { Row } from './key-table.js'
+import { dropReplies } from './replies.js'
+import type { LogCopy } from './log-copy.js'
+import { HOLD } from './log-mirror.js'
+import type { TableSnapshot } from './log-table.js'
 import {
+  ROWS,
   checkpointPath,
   createBatch,
   createCheckpointPart,
-  listKeysZnodes,
+  listLogZnodes,
   lockPath,
   numberOf,
   positionAfter,
   syncAhead,
   useReserve,
-} from './key-znodes.js'
-import type { KeySet, RowFields } from './key-znodes.js'
+} from './log-znodes.js'
+import type { ReadableLog } from './log-znodes.js'
 import { multisOf, payloadBytesOf } from '../common/multis.js'
 import { INTERRUPTED, ignore, ignoring } from '../../app/api/ignored-errors.js'
-import { log } from './key-log.js'
+import { debugLogOf } from './debug-log.js'
 
 /** A checkpoint's part has at most this many UTF-16 code units, unless it has a single item. */
 const PART_UNITS_MAX = 256 * 1024
@@ -50,36 +51,33 @@ const MOVED_BATCHES_MAX = 100
  * @throws ZooKeeperError `NODE_EXISTS` if another session is compacting, or the error of a write.
  */
 export async function compact(
-  original: KeySet,
-  copy: KeyCopy,
+  original: ReadableLog,
+  copy: LogCopy,
   acked: number | undefined,
 ): Promise<void> {
-  const keySet = { ...original, session: original.session.current.patient }
-  const { session } = keySet
-  const lock = lockPath(keySet)
-  if (!keySet.source.isPrepared) await keySet.source.prepare()
+  const log = { ...original, session: original.session.current.patient }
+  const { session } = log
+  const lock = lockPath(log)
+  if (!log.source.isPrepared) await log.source.prepare()
   const sentAt = session.clock.wall()
-  // The empty batch removes the expired keys, and gives the checkpoint a position that no other
+  // The empty batch advances the table's time, and gives the checkpoint a position that no other
   // has.
-  const [made] = await send(keySet, [
+  const [made] = await send(log, [
     op.create(lock, '', { ephemeral: true }),
-    createBatch(keySet, [], acked),
+    createBatch(log, [], acked),
   ])
   assert(made?.kind === 'create', 'the first result must be that of the create')
   const { czxid, ctime } = made.stat
   copy.onOwnWrite(ctime, sentAt)
   try {
-    await catchUp(keySet, copy)
+    await catchUp(log, copy)
     // The table and the list of znodes must be from the same point in time.
-    if (!keySet.source.isExact) throw notReady(keySet.path)
-    const table = copy.read()
-    // Batches are still applied while the checkpoint is written, so their commands must not modify
-    // the rows in place.
-    table.keepsRows = true
-    await replaceBatches(keySet, copy, czxid).finally(() => (table.keepsRows = false))
+    if (!log.source.isExact) throw notReady(log.path)
+    const snapshot = copy.read().snapshot()
+    await replaceBatches(log, copy, snapshot, czxid).finally(() => snapshot.close())
   } catch (error) {
     if (codeOf(error) === 'QUOTA_EXCEEDED')
-      await deleteParts(keySet, czxid).catch(
+      await deleteParts(log, czxid).catch(
         ignoring('delete an incomplete checkpoint', 'NO_NODE', INTERRUPTED),
       )
     if (isThere(session, lock, czxid)) await deleteOwn(session, lock, czxid)
@@ -91,71 +89,75 @@ export async function compact(
  * Deletes the parts of a checkpoint without a head. They would keep the state full until the next
  * compaction.
  */
-async function deleteParts(keySet: KeySet, czxid: number): Promise<void> {
-  if (!keySet.source.isExact) return
-  const { others } = listKeysZnodes(keySet)
+async function deleteParts(log: ReadableLog, czxid: number): Promise<void> {
+  if (!log.source.isExact) return
+  const { others } = listLogZnodes(log)
   const base = others.findLast(({ role }) => role === 'head')?.position ?? -1
   const parts = others.filter(({ role, position }) => role === 'part' && position > base)
-  const ops = parts.map(({ name }) => op.delete(joinPath(keySet.path, name)))
-  for (const multi of multisOf(keySet.session, [checkSameZnode(lockPath(keySet), czxid)], ops))
-    await send(keySet, multi)
+  const ops = parts.map(({ name }) => op.delete(joinPath(log.path, name)))
+  for (const multi of multisOf(log.session, [checkSameZnode(lockPath(log), czxid)], ops))
+    await send(log, multi)
 }
 
 /**
- * Deletes the compaction lock if a reading client (key-mirror.ts) has held it for too long, or if
+ * Deletes the compaction lock if a reading client (log-mirror.ts) has held it for too long, or if
  * the batches take too much of the state. Never rejects.
  */
-export async function breakHold(keySet: KeySet, { table, logBytes }: KeyCopy): Promise<void> {
-  const { session } = keySet
-  const lock = lockPath(keySet)
+export async function breakHold(log: ReadableLog, { table, logBytes }: LogCopy): Promise<void> {
+  const { session } = log
+  const lock = lockPath(log)
   try {
     const stat = session.local.existsSync(lock)
     if (stat?.dataLength !== HOLD.length) return
     const isOld = table.time - table.shiftMs - stat.ctime > HOLD_MS_MAX
     if (!isOld && logBytes <= HOLD_SHARE * session.origin.stateLimitBytes()) return
-    log.debug(
+    debugLogOf(log).debug(
       '%s: deletes the lock of a reading client, because a compaction is overdue',
-      keySet.path,
+      log.path,
     )
-    await send(keySet, [checkSameZnode(lock, stat.czxid), op.delete(lock)])
+    await send(log, [checkSameZnode(lock, stat.czxid), op.delete(lock)])
   } catch (error) {
     ignore(error, 'delete the compaction lock of a reading client', 'NO_NODE', INTERRUPTED)
   }
 }
 
 /**
- * Deletes all keys if they do not fit into this process's heap. To other processes this looks like
+ * Deletes all rows if they do not fit into this process's heap. To other processes this looks like
  * a manual deletion of the znodes.
  *
- * @param begin Called right before the first write. If it returns false, the keys are not deleted.
+ * @param begin Called right before the first write. If it returns false, the rows are not deleted.
  */
 export async function deleteOverflow(
-  original: KeySet,
-  copy: KeyCopy,
+  original: ReadableLog,
+  copy: LogCopy,
   begin: () => boolean,
 ): Promise<void> {
-  const keySet = { ...original, session: original.session.patient }
-  const { session, path } = keySet
+  const log = { ...original, session: original.session.patient }
+  const { session, path } = log
   await copy.catchUp()
   while (copy.isOverflowing) {
-    // Another process may have replaced the keys by fewer ones.
-    await syncAhead(keySet)
+    // Another process may have replaced the rows by fewer ones.
+    await syncAhead(log)
     await copy.catchUp()
     if (!copy.isOverflowing || !begin()) return
-    log.debug('%s: deletes all keys, because they do not fit into the heap', path)
-    const { batches, others } = listKeysZnodes(keySet)
+    debugLogOf(log).debug(
+      '%s: deletes all %s, because they do not fit into the heap',
+      path,
+      ROWS[log.kind],
+    )
+    const { batches, others } = listLogZnodes(log)
     const names = [...batches.map((name) => ({ name, position: numberOf(name) })), ...others]
     names.sort((left, right) => left.position - right.position)
     const ops = names.map(({ name }) => op.delete(joinPath(path, name)))
     try {
-      for (const multi of multisOf(session, [], ops)) await send(keySet, multi)
+      for (const multi of multisOf(session, [], ops)) await send(log, multi)
     } catch (error) {
       if (codeOf(error) !== 'NO_NODE') throw error
     }
   }
 }
 
-async function catchUp({ source }: KeySet, copy: KeyCopy): Promise<void> {
+async function catchUp({ source }: ReadableLog, copy: LogCopy): Promise<void> {
   do {
     await source.prepare()
     await copy.catchUp()
@@ -166,24 +168,29 @@ async function catchUp({ source }: KeySet, copy: KeyCopy): Promise<void> {
  * @param czxid The czxid of the lock. If the path is deleted, another session can create a lock of
  *   the same name.
  */
-async function replaceBatches(keySet: KeySet, copy: KeyCopy, czxid: number): Promise<void> {
-  const { path } = keySet
+async function replaceBatches(
+  log: ReadableLog,
+  copy: LogCopy,
+  snapshot: TableSnapshot,
+  czxid: number,
+): Promise<void> {
+  const { path } = log
   const { rows, time, shiftMs } = copy.table
-  dropReplies(keySet, copy.replies, time)
+  dropReplies(log, copy.replies, time)
   const { base } = copy
-  const { batches, others } = listKeysZnodes(keySet)
+  const { batches, others } = listLogZnodes(log)
   // After an import has reset the sequence number, the checkpoint moves to a lower position. It
   // must then replace all batches in one multi, or the remaining ones would be applied a second
   // time. So a long log is first compacted at its current position.
   const isMoved =
     copy.isSequenceLow && (batches.length <= MOVED_BATCHES_MAX || copy.position === base)
-  const position = isMoved ? keySet.source.nextPosition - 1 : copy.position
+  const position = isMoved ? log.source.nextPosition - 1 : copy.position
   const keys = rows.size
-  const items = [Array.from(rows.values()), isMoved ? [] : [...copy.replies.values()]]
-  const lock = lockPath(keySet)
-  const start = [checkSameZnode(lock, czxid), ...useReserve(keySet)]
+  const items = [snapshot.rows, isMoved ? [] : [...copy.replies.values()]]
+  const lock = lockPath(log)
+  const start = [checkSameZnode(lock, czxid), ...useReserve(log)]
   const write = async (ops: Iterable<Op>): Promise<void> => {
-    for (const multi of multisOf(keySet.session, start, ops)) await send(keySet, multi)
+    for (const multi of multisOf(log.session, start, ops)) await send(log, multi)
   }
   /**
    * Yields deletions: with `areNeeded`, of the current checkpoint and its log; otherwise of the
@@ -194,7 +201,7 @@ async function replaceBatches(keySet: KeySet, copy: KeyCopy, czxid: number): Pro
       if (role !== 'lock' && (at === base) === areNeeded) yield op.delete(joinPath(path, name))
     let previous = base
     for (const name of batches) {
-      const at = positionAfter(keySet, name, previous)
+      const at = positionAfter(log, name, previous)
       const isNeeded = at > base
       previous = Math.max(previous, at)
       if (isNeeded && !areNeeded) return
@@ -203,18 +210,15 @@ async function replaceBatches(keySet: KeySet, copy: KeyCopy, czxid: number): Pro
   }
   await write(deletions(false))
   // A UTF-16 code unit takes at most three bytes.
-  const unitsMax = Math.min(PART_UNITS_MAX, payloadBytesOf(keySet.session) / 3)
+  const unitsMax = Math.min(PART_UNITS_MAX, payloadBytesOf(log.session) / 3)
   let parts = 0
   let texts: string[] = []
   let units = 0
   for (const list of items) {
-    // Popping the rows lets the garbage collector free those that were replaced meanwhile, as soon
-    // as they are written.
-    list.reverse()
-    for (let item = list.pop(); item !== undefined; item = list.pop()) {
-      const text = JSON.stringify('results' in item ? item : fieldsOf(item))
+    for (const item of list) {
+      const text = JSON.stringify(item)
       if (units + text.length > unitsMax && texts.length > 0) {
-        await write([createCheckpointPart(keySet, position, parts++, texts)])
+        await write([createCheckpointPart(log, position, parts++, texts)])
         ;[texts, units] = [[], 0]
       }
       texts.push(text)
@@ -222,31 +226,32 @@ async function replaceBatches(keySet: KeySet, copy: KeyCopy, czxid: number): Pro
     }
   }
   function* ending(): Generator<Op> {
-    yield createCheckpointPart(keySet, position, { time, shiftMs, parts, keys }, texts)
+    yield createCheckpointPart(
+      log,
+      position,
+      { time, shiftMs, parts, keys, ...snapshot.head },
+      texts,
+    )
     yield* deletions(true)
     // An empty checkpoint is not needed once all earlier znodes are deleted.
-    if (texts.length === 0) yield op.delete(checkpointPath(keySet, position))
+    if (texts.length === 0) yield op.delete(checkpointPath(log, position))
     yield op.delete(lock)
   }
   await write(ending())
-  log.debug(
-    '%s: compacted up to batch %d (batches: %d, keys: %d)',
+  debugLogOf(log).debug(
+    '%s: compacted up to batch %d (batches: %d, %s: %d)',
     path,
     position,
     batches.length,
+    ROWS[log.kind],
     keys,
   )
 }
 
 /**
- * Sends a multi without first flushing the store's waiting calls, which must keep waiting for the
+ * Sends a multi without first flushing the log's waiting calls, which must keep waiting for the
  * compaction.
  */
-function send({ session }: KeySet, ops: readonly Op[]): ReturnType<Coordinator['multi']> {
+function send({ session }: ReadableLog, ops: readonly Op[]): ReturnType<Coordinator['multi']> {
   return session.scope.held.overtake(() => session.multi(ops))
-}
-
-/** JSON writes an expiry of `Infinity` as null. */
-function fieldsOf({ key, value, version, expiresAt }: Row): RowFields {
-  return [key, value, version, expiresAt]
 }

@@ -1,6 +1,6 @@
 /**
- * What a client knows about the next sequence number of a key set's path. An import can have reset
- * that number, and at Apache ZooKeeper the numbers can run out (key-znodes.ts).
+ * What a client knows about the next sequence number of a log's path. An import can have reset
+ * that number, and at Apache ZooKeeper the numbers can run out (log-znodes.ts).
  */
 import { codeOf } from '../../core/base/kind.js'
 import {
@@ -12,8 +12,8 @@ import { INTERRUPTED, ignoring } from '../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { deleteOwn } from '../common/contender-znodes.js'
 import type { Stat } from '../common/persistent-watch.js'
-import { lockPath } from './key-znodes.js'
-import type { KeySetRef } from './key-znodes.js'
+import { lockPath } from './log-znodes.js'
+import type { LogRef } from './log-znodes.js'
 
 export class ClientSequence {
   /**
@@ -34,9 +34,9 @@ export class ClientSequence {
   readonly #session: Coordinator
   readonly #lock: string
 
-  constructor(keySet: KeySetRef) {
-    this.#session = keySet.session
-    this.#lock = lockPath(keySet)
+  constructor(log: LogRef) {
+    this.#session = log.session
+    this.#lock = lockPath(log)
   }
 
   isExhausted(stat: Stat | undefined): boolean {

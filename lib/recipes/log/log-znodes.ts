@@ -1,17 +1,16 @@
 /**
- * The stored format of a *key set*: all keys of one store or one keyed rate limiter. A key set is a
- * log of command batches plus a snapshot, the *checkpoint*. Its znodes are children of the recipe's
- * path, and contain JSON.
+ * The stored format of a *log*: batches of commands, plus a snapshot of the *table* that they
+ * build, the *checkpoint*. The znodes of a log are children of its path, and contain JSON.
  *
  * - `<kind>-batch-<position>`: the commands of one write. The position is the znode's sequence
  *   number.
- * - `<kind>-keys-<position>`: the *head* of a checkpoint, which has the keys as they were after the
+ * - `<kind>-keys-<position>`: the *head* of a checkpoint, which has the rows as they were after the
  *   batch at that position. The head is written last, so a checkpoint without a head is incomplete.
- * - `<kind>-keys-<position>-<part>`: further keys of that checkpoint.
+ * - `<kind>-keys-<position>-<part>`: further rows of that checkpoint.
  * - `<kind>-compacting`: the compaction lock, an ephemeral of the session that writes a checkpoint.
  *
- * Each process gets the current keys by loading the newest checkpoint into a table (key-table.ts)
- * and applying all later batches. key-commands.ts has the format of the commands.
+ * Each process gets the current table by loading the newest checkpoint, and applying all later
+ * batches. The kind of the log decides the format of its commands and rows.
  *
  * When Apache ZooKeeper's sequence numbers run out, writers create *unnumbered* batches:
  * `<kind>-batch-<id>`, with a unique id of more than 20 digits instead of a sequence number. From
@@ -20,93 +19,93 @@
  */
 import { InvariantError } from '../../core/base/assert.js'
 import { codeOf } from '../../core/base/kind.js'
-import { joinPath } from '../../core/protocol/path.js'
+import { joinPath, nameOf } from '../../core/protocol/path.js'
+import { QUOTA_RESERVE_NAME } from '../../core/protocol/quota-reserve.js'
 import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import { refusalError } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Stat } from '../common/persistent-watch.js'
-import { encodeCommands } from './key-commands.js'
-import type { Command, StoredCommands } from './key-commands.js'
-import type { KeySource } from './key-source.js'
-import type { Result, Stored } from './key-table.js'
+import type { LogSource } from './log-source.js'
 
-export type KeysKind = 'store' | 'limits'
+export type LogKind = 'store' | 'limits' | 'queue'
 
-/** Identifies a key set, and the session through which it is accessed. */
-export interface KeySetRef {
-  readonly session: Coordinator
-  readonly path: string
-  readonly kind: KeysKind
+/** What the rows of each kind of log are called in messages. */
+export const ROWS: Readonly<Record<LogKind, string>> = {
+  store: 'keys',
+  limits: 'keys',
+  queue: 'jobs',
 }
 
-/** A key set whose znodes this process can read. */
-export interface KeySet extends KeySetRef {
-  readonly source: KeySource
+/** Identifies a log, and the session through which it is accessed. */
+export interface LogRef {
+  readonly session: Coordinator
+  readonly path: string
+  readonly kind: LogKind
+}
+
+/** A log whose znodes this process can read. */
+export interface ReadableLog extends LogRef {
+  readonly source: LogSource
 }
 
 /** A session's id in JSON. An id that a number cannot hold is a decimal string. */
 export type StoredId = number | string
 
 /** The JSON of a batch's znode. */
-export interface CommandBatch {
+export interface CommandBatch<Commands = unknown> {
   readonly session: StoredId
   /**
-   * The batch's unique id, which keeps the versions of keys unique if positions restart. A stored
-   * batch may have a number instead.
+   * The batch's id, which stays unique if positions restart. A stored batch may have a number
+   * instead.
    */
   readonly seen: number | string
   /** An acknowledgement: the writer has received the results of its batches up to this position. */
   readonly done?: number | undefined
   /** The writer's session timeout. */
   readonly timeoutMs?: number | undefined
-  readonly commands: StoredCommands
+  readonly commands: Commands
 }
 
 /**
  * The results of a batch's commands. Checkpoints keep them for a writer that catches up by a
  * snapshot, and so skips its own batch.
  */
-export interface BatchReply {
+export interface BatchReply<Result = unknown> {
   readonly position: number
   /** The batch's czxid. Unlike the position, it never repeats. */
   readonly zxid: number
   /**
    * A process that cannot see whether the writer's session is alive, such as a client, drops the
-   * reply after this `KeyTable.time`.
+   * reply after this `LogTable.time`.
    */
   readonly until?: number | undefined
   readonly session: StoredId
   readonly results: readonly Result[]
 }
 
-/** One key in a checkpoint. */
-export type RowFields = readonly [
-  key: string,
-  value: Stored,
-  version: string,
-  expiresAt: number | null,
-]
+/** One row in a checkpoint. */
+export type RowFields = readonly unknown[]
 
 /** The JSON of one part of a checkpoint. */
-export interface Part {
-  readonly items: readonly (RowFields | BatchReply)[]
+export interface Part<Fields extends RowFields = RowFields> {
+  readonly items: readonly (Fields | BatchReply)[]
 }
 
-/** The JSON of a checkpoint's head. `time` and `shiftMs` are those of the `KeyTable`. */
-export interface CheckpointHead extends Part {
+/** The JSON of a checkpoint's head. `time` and `shiftMs` are those of the `LogTable`. */
+export interface CheckpointHead<Fields extends RowFields = RowFields> extends Part<Fields> {
   readonly time: number
   readonly shiftMs: number
   /** The number of parts before the head. */
   readonly parts: number
-  /** The number of keys in the whole checkpoint. */
+  /** The number of rows in the whole checkpoint. */
   readonly keys: number
 }
 
-/** The parsed name of one of a key set's znodes. */
+/** The parsed name of one of a log's znodes. */
 export interface ParsedName {
   readonly name: string
-  readonly kind: KeysKind
+  readonly kind: LogKind
   readonly role: 'batch' | 'head' | 'part' | 'lock'
   /**
    * −1 for the lock, and for a batch with a negative sequence number, which is ignored. For other
@@ -124,23 +123,23 @@ const UNNUMBERED_FORMAT = 2
 export const ZXID_POSITIONS: number = 2 ** 48
 const SEQUENCE_DIGITS = 10
 const SESSION_DIGITS = 20
-const BATCH_NAME = /^(?:store|limits)-batch-\d{10,}$/
-const NAME = /^(store|limits)-(?:compacting|batch-(-?\d{10,})|keys-(\d+)(-\d+)?)$/
+const BATCH_NAME = /^(?:store|limits|queue)-batch-\d{10,}$/
+const NAME = /^(store|limits|queue)-(?:compacting|batch-(-?\d{10,})|keys-(\d+)(-\d+)?)$/
 
 /** @returns `undefined` for the name of any other znode. */
 export function parseZnodeName(name: string): ParsedName | undefined {
   const match = NAME.exec(name)
   if (match === null) return undefined
   const [, found, batch, checkpoint, part] = match
-  const kind = found as KeysKind
+  const kind = found as LogKind
   if (batch !== undefined)
     return { name, kind, role: 'batch', position: Math.max(Number(batch), -1) }
   if (checkpoint === undefined) return { name, kind, role: 'lock', position: -1 }
   return { name, kind, role: part === undefined ? 'head' : 'part', position: Number(checkpoint) }
 }
 
-/** A listing of a key set's znodes, sorted by position. */
-export interface KeysZnodes {
+/** A listing of a log's znodes, sorted by position. */
+export interface LogZnodes {
   /**
    * The names of the batches. There can be so many that parsing them all would block the event
    * loop.
@@ -149,8 +148,8 @@ export interface KeysZnodes {
   readonly others: readonly ParsedName[]
 }
 
-export function listKeysZnodes(keySet: KeySetRef): KeysZnodes {
-  const { session, path, kind } = keySet
+export function listLogZnodes(log: LogRef): LogZnodes {
+  const { session, path, kind } = log
   const isThere = session.local.existsSync(path) !== null
   const batches: string[] = []
   const others: ParsedName[] = []
@@ -165,32 +164,28 @@ export function listKeysZnodes(keySet: KeySetRef): KeysZnodes {
   others.sort((left, right) => left.position - right.position)
   const isByZxid =
     isUnnumbered(batches.at(-1) ?? '') || (others.at(-1)?.position ?? 0) >= ZXID_POSITIONS
-  return { batches: isByZxid ? sortByZxid(keySet, batches, (name) => name) : batches, others }
+  return { batches: isByZxid ? sortByZxid(log, batches, (name) => name) : batches, others }
 }
 
 /**
  * True if the list has a strict order by sequence numbers. After an import or a write by hand,
  * other names or czxids can give two batches one position, or a later batch a lower one.
  */
-export function isBySequence({ kind }: KeySetRef, { batches, others }: KeysZnodes): boolean {
+export function isBySequence({ kind }: LogRef, { batches, others }: LogZnodes): boolean {
   const length = `${kind}-batch-`.length + SEQUENCE_DIGITS
   if ((others.at(-1)?.position ?? 0) >= ZXID_POSITIONS) return false
   return batches.every((name) => name.length === length)
 }
 
 /** Sorts the items by the creation order of their znodes. */
-export function sortByZxid<T>(
-  keySet: KeySetRef,
-  items: readonly T[],
-  nameOf: (item: T) => string,
-): T[] {
+export function sortByZxid<T>(log: LogRef, items: readonly T[], batchOf: (item: T) => string): T[] {
   return items
-    .map((item) => ({ item, czxid: czxidOf(keySet, nameOf(item)) ?? 0 }))
+    .map((item) => ({ item, czxid: czxidOf(log, batchOf(item)) ?? 0 }))
     .sort((left, right) => left.czxid - right.czxid)
     .map(({ item }) => item)
 }
 
-function czxidOf({ session, path }: KeySetRef, name: string): number | undefined {
+function czxidOf({ session, path }: LogRef, name: string): number | undefined {
   return session.local.existsSync(joinPath(path, name))?.czxid
 }
 
@@ -213,28 +208,28 @@ export function numberOf(batch: string): number {
  * @param previous The position of the preceding batch or checkpoint. Once that is derived from a
  *   zxid, all later positions are.
  */
-export function positionAfter(keySet: KeySetRef, batch: string, previous: number): number {
+export function positionAfter(log: LogRef, batch: string, previous: number): number {
   const number = numberOf(batch)
   if (number < 0 || (previous < ZXID_POSITIONS && !isUnnumbered(batch))) return number
-  const czxid = czxidOf(keySet, batch)
+  const czxid = czxidOf(log, batch)
   return czxid === undefined ? -1 : ZXID_POSITIONS + czxid
 }
 
 /**
- * Sends a sync ahead of the writes that the session's stores are still batching
+ * Sends a sync ahead of the writes that the session's logs are still batching
  * (app/session/requests/held-writes.ts).
  */
-export function syncAhead({ session }: KeySetRef, signal?: AbortSignal): Promise<void> {
+export function syncAhead({ session }: LogRef, signal?: AbortSignal): Promise<void> {
   return session.scope.held.overtake(() => session.patient.sync('/', { signal }))
 }
 
-export function lockPath({ path, kind }: KeySetRef): string {
+export function lockPath({ path, kind }: LogRef): string {
   return joinPath(path, `${kind}-compacting`)
 }
 
 /** Returns the path of a checkpoint's part, or of its head if `part` is omitted. */
 export function checkpointPath(
-  { path, kind }: Omit<KeySetRef, 'session'>,
+  { path, kind }: Omit<LogRef, 'session'>,
   position: number,
   part?: number,
 ): string {
@@ -251,25 +246,26 @@ export function batchIdOf(session: Coordinator): string {
   return `${id.toString(36)}_${number.toString(36)}`
 }
 
+/** @param commands In their stored form. */
 export function createBatch(
-  keySet: KeySet,
-  commands: readonly Command[],
+  log: ReadableLog,
+  commands: readonly unknown[],
   done: number | undefined,
-  batchId: string = batchIdOf(keySet.session),
+  batchId: string = batchIdOf(log.session),
 ): Op {
-  const { session, path, kind } = keySet
+  const { session, path, kind } = log
   const [id, timeoutMs] = [storedIdOf(session), session.timeout]
   const batch: CommandBatch = {
     session: id,
     seen: batchId,
     done,
     timeoutMs,
-    commands: encodeCommands(commands),
+    commands,
   }
-  const sequential = !keySet.source.isExhausted
+  const sequential = !log.source.isExhausted
   const data = JSON.stringify({ format: sequential ? FORMAT : UNNUMBERED_FORMAT, ...batch })
   const name = `${kind}-batch-${sequential ? '' : uniqueDigits(session)}`
-  return op.create(joinPath(path, name), data, { sequential, acl: keySet.source.childAcl() })
+  return op.create(joinPath(path, name), data, { sequential, acl: log.source.childAcl() })
 }
 
 function uniqueDigits(session: Coordinator): string {
@@ -284,14 +280,14 @@ function uniqueDigits(session: Coordinator): string {
  * @param items The JSON text of each item.
  */
 export function createCheckpointPart(
-  keySet: KeySet,
+  log: ReadableLog,
   position: number,
   part: number | Omit<CheckpointHead, 'items'>,
   items: readonly string[],
 ): Op {
   const [index, head] = typeof part === 'number' ? [part, {}] : [undefined, part]
-  const path = checkpointPath(keySet, position, index)
-  return op.create(path, checkpointText(position, head, items), { acl: keySet.source.childAcl() })
+  const path = checkpointPath(log, position, index)
+  return op.create(path, checkpointText(position, head, items), { acl: log.source.childAcl() })
 }
 
 /** Returns the JSON of a checkpoint's head, or of a part if `head` is empty. */
@@ -305,17 +301,13 @@ export function checkpointText(
   return `${start},"items":[${items.join(',')}]}`
 }
 
-/** Returns the version of the values that a batch writes. */
-export function versionOf(position: number, { seen }: CommandBatch): string {
-  return [position, typeof seen === 'string' ? seen : seen.toString(36)].join('-')
-}
-
 /**
  * Returns operations that change nothing, but let their multi succeed when the replicated state has
  * reached its size limit: a multi that creates an ephemeral may use a reserve above that limit.
  */
-export function useReserve({ path, kind }: KeySetRef): Op[] {
-  const ephemeral = joinPath(path, `${kind}-reserve`)
+export function useReserve({ path, kind }: LogRef): Op[] {
+  // Workers must also be able to empty a queue whose quota is full.
+  const ephemeral = joinPath(path, kind === 'queue' ? QUOTA_RESERVE_NAME : `${kind}-reserve`)
   return [op.create(ephemeral, '', { ephemeral: true }), op.delete(ephemeral)]
 }
 
@@ -324,18 +316,18 @@ export function useReserve({ path, kind }: KeySetRef): Op[] {
  *
  * @throws ZooKeeperError `BAD_DATA` if the data is not in this format, or makes `use` throw.
  */
-export function readKeysZnode<T, R>(
+export function readLogZnode<T, R>(
   session: Coordinator,
   path: string,
   use: (content: T, stat: Stat, bytes: number) => R,
 ): R {
   // With an encoding, the tree would keep the decoded text as long as the znode exists.
   const { data, stat } = session.local.getDataSync(path)
-  return asKeysData(path, () => use(parseKeysData(data.toString()) as T, stat, data.length))
+  return asLogData(path, () => use(parseLogData(data.toString()) as T, stat, data.length))
 }
 
-/** Parses the JSON of a key set's znode, and throws if it has an unknown format. */
-export function parseKeysData(text: string): unknown {
+/** Parses the JSON of a log's znode, and throws if it has an unknown format. */
+export function parseLogData(text: string): unknown {
   const content = JSON.parse(text) as { readonly format?: unknown }
   if (content.format !== FORMAT && content.format !== UNNUMBERED_FORMAT)
     throw new TypeError(`its format is neither ${FORMAT} nor ${UNNUMBERED_FORMAT}`)
@@ -346,12 +338,14 @@ export function parseKeysData(text: string): unknown {
  * Runs `use`, which processes the content of the znode at `path`, and reports its failure as
  * `BAD_DATA`.
  */
-export function asKeysData<R>(path: string, use: () => R): R {
+export function asLogData<R>(path: string, use: () => R): R {
   try {
     return use()
   } catch (cause) {
     if (codeOf(cause) === 'QUOTA_EXCEEDED' || cause instanceof InvariantError) throw cause
-    const message = `${path} does not hold the keys of a store or a rate limiter`
+    const isQueue = parseZnodeName(nameOf(path))?.kind === 'queue'
+    const rows = isQueue ? 'the jobs of a queue' : 'the keys of a store or a rate limiter'
+    const message = `${path} does not hold ${rows}`
     throw refusalError({ code: 'BAD_DATA', message, cause })
   }
 }

@@ -1,0 +1,31 @@
+/**
+ * The unsettled calls of a log.
+ *
+ * They must be classes. After one burst of calls, V8 would allocate all objects of a literal in the
+ * old generation (pretenuring), where each keeps its promises alive until a full collection.
+ */
+import type { BatchedCall } from '../common/timeouts.js'
+
+/** A call that waits for the result of its command. */
+export interface LogWrite {
+  readonly answer: BatchedCall<unknown>
+}
+
+/** A call that waits until the local copy is up to date. */
+export class Read {
+  readonly answer: BatchedCall<unknown>
+  readonly #result: () => unknown
+
+  constructor(result: () => unknown, answer: BatchedCall<unknown>) {
+    this.answer = answer
+    this.#result = result
+  }
+
+  settle(): void {
+    try {
+      this.answer.resolve(this.#result())
+    } catch (error) {
+      this.answer.reject(error)
+    }
+  }
+}

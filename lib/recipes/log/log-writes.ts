@@ -1,0 +1,374 @@
+/**
+ * The write path of a log. It collects one session's calls, writes their commands as a *batch*
+ * znode, and settles each call with the result that the local copy (log-copy.ts) gets by applying
+ * the batch.
+ *
+ * Normally one batch is in flight at a time. The calls that are made meanwhile, and until the end
+ * of that tick of the event loop, form the next batch. But when the session is about to send
+ * another request, all waiting calls are sent first, so that they keep their place in the session's
+ * order. A read that must follow all earlier calls waits in the same queue.
+ */
+import { Fifo } from '../../core/base/fifo.js'
+import { codeOf } from '../../core/base/kind.js'
+import { nameOf } from '../../core/protocol/path.js'
+import { INTERRUPTED, ignoring } from '../../app/api/ignored-errors.js'
+import type { Log } from '../../app/api/log.js'
+import { microtask } from '../../app/api/microtask.js'
+import type { Op } from '../../app/api/op.js'
+import { outcomeUnknown, refusalError } from '../../app/api/refusal.js'
+import { rejectCall } from '../common/call-lifecycle.js'
+import { payloadBytesOf } from '../common/multis.js'
+import { SharedRequest } from '../common/timeouts.js'
+import { BatchWriter } from './batch-writer.js'
+import { debugLogOf, failureText, logQuota } from './debug-log.js'
+import { Read } from './log-calls.js'
+import type { LogWrite } from './log-calls.js'
+import type { LogCopy } from './log-copy.js'
+import { answerInOrder } from './log-reads.js'
+import type { LogTable } from './log-table.js'
+import { batchIdOf, createBatch, syncAhead, useReserve } from './log-znodes.js'
+import type { BatchReply, ReadableLog } from './log-znodes.js'
+
+const COMMANDS_MAX = 1000
+/** An upper bound for the bytes of an empty batch. */
+const BATCH_BYTES = 256
+
+/**
+ * Lets the owner of the log delay writes for compactions. Each hook may return a promise to wait
+ * for, and must not fail.
+ */
+export interface BatchHooks {
+  readonly beforeWrite: () => Promise<void> | undefined
+  /** Called after a batch was written, and before its calls are settled. */
+  readonly afterWrite: () => Promise<void> | undefined
+}
+
+/** What one multi writes for some calls. */
+export interface Batch {
+  /** In their stored form. */
+  readonly commands: readonly unknown[]
+  /** The number of results. Those of the calls come first. */
+  readonly results: number
+  /** Further operations of the multi. */
+  readonly ops?: readonly Op[]
+  /** Called if the batch is known not to be written. */
+  readonly onRefused?: () => void
+}
+
+export abstract class LogWrites<Write extends LogWrite, Result> {
+  /** The last batch whose results this process has received. */
+  last: Pick<BatchReply, 'position' | 'zxid'> | undefined
+  protected readonly log: ReadableLog
+  protected readonly writer: BatchWriter
+  protected readonly waiting: Fifo<Write | Read> = new Fifo()
+  /** False if other requests of the session may overtake the waiting calls. */
+  protected abstract readonly keepsOrder: boolean
+  /** A larger call gets a batch of its own. */
+  protected readonly batchBytesMax: number = Infinity
+  readonly #copy: LogCopy<LogTable, Result>
+  readonly #debugLog: Log
+  readonly #hooks: BatchHooks
+  #isBusy = false
+  /** Resolves when the calls that `sendAll` has sent ahead of their normal time are settled. */
+  #sentEarly: Promise<unknown> | undefined
+  /**
+   * The number of calls that have timed out or were aborted since such calls were last removed from
+   * `waiting`.
+   */
+  #dropped = 0
+
+  constructor(log: ReadableLog, copy: LogCopy<LogTable, Result>, hooks: BatchHooks) {
+    this.log = log
+    this.writer = new BatchWriter(log, copy)
+    this.#copy = copy
+    this.#debugLog = debugLogOf(log)
+    this.#hooks = hooks
+  }
+
+  /** Frees space for the waiting calls, if that is needed. Must not fail. */
+  protected abstract freeSpace(): Promise<void> | undefined
+
+  /**
+   * Returns the function that gets each call of the next batch. It may settle the call, which is
+   * then not written, and returns an upper bound for its bytes.
+   */
+  protected abstract admission(isFreeing: boolean): (call: Write) => number
+
+  /**
+   * Reserves space for calls that are sent without waiting for earlier ones. Returns the function
+   * that releases it.
+   */
+  protected abstract reserve(calls: readonly Write[]): () => void
+
+  /** Called instead of a write if the log cannot be read. It may make the log readable. */
+  protected abstract onUnreadable(calls: readonly Write[]): Promise<void> | undefined
+
+  protected abstract batchOf(calls: readonly Write[], batchId: string, usesReserve: boolean): Batch
+
+  /** @param zxid That of the batch. */
+  protected abstract deliver(call: Write, result: Result, zxid: number): void
+
+  /** True if the call is retried with the reserve of a full state, because it frees space. */
+  protected abstract mayUseReserve(call: Write): boolean
+
+  /** Called once when a call was written or has failed, or is dropped. */
+  protected abstract onEnd(call: Write): void
+
+  protected abstract isRefusal(result: Result): boolean
+
+  get isBusy(): boolean {
+    return this.#isBusy
+  }
+
+  /**
+   * The position to acknowledge in the next batch: that of this process's last batch, as long as
+   * its reply is still cached.
+   */
+  get acked(): number | undefined {
+    const cached = this.#copy.replies.get(this.last?.position ?? -1)
+    if (cached?.zxid !== this.last?.zxid) this.last = undefined
+    return this.last?.position
+  }
+
+  enqueue(call: Write | Read): void {
+    this.waiting.push(call)
+    this.flush()
+    if (this.keepsOrder) this.log.session.scope.held.hold(this.#sendInOrder)
+  }
+
+  /**
+   * Brings the time of all copies up to the leader's clock. A table takes its time only from the
+   * batches that it applies, so that all copies are equal. So this writes a batch,
+   * which is empty if no call is waiting.
+   */
+  publishLeaderTime(): void {
+    this.flush()
+  }
+
+  /**
+   * Starts sending the waiting calls, unless that is already in progress. If no call is waiting,
+   * writes an empty batch.
+   */
+  flush(): void {
+    if (this.#isBusy) return
+    this.#isBusy = true
+    const { session, path } = this.log
+    const endJob = session.jobs.begin({
+      name: `a write to ${path}`,
+      onClose: this.sendAll,
+      isPipeline: true,
+      isWrite: true,
+    })
+    const isEmpty = this.waiting.length === 0
+    microtask(() => void this.#run(isEmpty).then(endJob))
+  }
+
+  async #run(isEmpty: boolean): Promise<void> {
+    const { clock } = this.log.session
+    if (isEmpty) await this.#send([], true)
+    while (this.waiting.length > 0 || this.#sentEarly !== undefined) {
+      // Wait for the end of the tick, so that its calls, such as those that a sync has just
+      // unblocked, share a txn. A sync waits for the end of the tick by itself, so a batch that
+      // ends with a sync need not wait here.
+      const { last } = this.waiting
+      const isWriting = last !== undefined && !(last instanceof Read)
+      if (isWriting) await new Promise<void>((resolve) => clock.afterTurn(resolve))
+      const preparing = this.#hooks.beforeWrite()
+      if (preparing !== undefined) await preparing
+      const freeing = this.freeSpace()
+      if (freeing !== undefined) await freeing
+      const sentEarly = this.#sentEarly
+      this.#sentEarly = undefined
+      await (sentEarly ?? this.#sendNext())
+    }
+    this.log.session.scope.held.release(this.#sendInOrder)
+    this.#isBusy = false
+  }
+
+  /**
+   * Removes timed-out and aborted calls from `waiting`. During an outage no batch is sent, so they
+   * would pile up.
+   */
+  readonly onDrop = (): void => {
+    this.#dropped += 1
+    if (2 * this.#dropped < this.waiting.length) return
+    const calls = this.waiting.toArray()
+    this.#dropped = 0
+    this.waiting.clear()
+    for (const call of calls) {
+      if (call.answer.isOpen) this.waiting.push(call)
+      else if (!(call instanceof Read)) this.onEnd(call)
+    }
+  }
+
+  /**
+   * Sends all waiting calls now. Also runs on `close`: like any other write, a call that was made
+   * before `close` takes effect.
+   */
+  readonly sendAll = (): void => {
+    while (this.waiting.length > 0) {
+      const calls = this.#takeCalls(this.freeSpace() !== undefined)
+      const endReservation = this.reserve(calls.writes)
+      const sending = this.#sendNext(calls).then(endReservation)
+      this.#sentEarly = this.#sentEarly?.then(() => sending) ?? sending
+    }
+  }
+
+  /** Called before the session's next request, which must not overtake the waiting calls. */
+  readonly #sendInOrder = (): void => {
+    if (this.writer.retrying > 0) return
+    // Only a write must finish loading the table at once. Syncs can be sent while the load
+    // continues in slices.
+    const isReading = this.#copy.loadInSlices() !== undefined
+    if (isReading && this.waiting.toArray().every((call) => call instanceof Read)) this.sendAll()
+    else if (!this.#copy.isSequenceLow && this.writer.isPrepared) this.sendAll()
+  }
+
+  /** Sends one batch, and has its reads answered. Never rejects. */
+  async #sendNext({ writes, reads } = this.#takeCalls()): Promise<void> {
+    const sending = writes.length > 0 ? this.#send(writes, false) : undefined
+    if (reads.length > 0) await answerInOrder(this.log, this.#copy, reads, sending)
+    if (sending !== undefined) await sending
+  }
+
+  #reject(calls: readonly Write[], error: unknown): void {
+    for (const { answer } of calls) rejectCall(answer, this.log.session, undefined, error)
+  }
+
+  #takeCalls(isFreeing = false): { writes: Write[]; reads: Read[] } {
+    const { session } = this.log
+    const writes: Write[] = []
+    const reads: Read[] = []
+    const admit = this.admission(isFreeing)
+    const bytesMax = Math.min(payloadBytesOf(session) - BATCH_BYTES, this.batchBytesMax)
+    // During an outage a call with a timeout gets a batch of its own, so that the timeout can
+    // cancel that batch.
+    const isOutage = session.state !== 'connected'
+    let bytes = 0
+    for (let call = this.waiting.first; call !== undefined; call = this.waiting.first) {
+      const { answer } = call
+      if (!(call instanceof Read)) {
+        const callBytes = admit(call)
+        if (answer.isOpen) bytes += callBytes
+        else this.onEnd(call)
+      }
+      if (answer.isOpen) {
+        const count = writes.length + reads.length
+        const isApart =
+          isOutage && (answer.isTimed || (writes[0] ?? reads[0])?.answer.isTimed === true)
+        if (count === COMMANDS_MAX || ((bytes > bytesMax || isApart) && count > 0)) break
+        if (call instanceof Read) reads.push(call)
+        else writes.push(call)
+      }
+      this.waiting.shift()
+    }
+    return { writes, reads }
+  }
+
+  /**
+   * Writes the calls as one batch, and settles them. Resolves with true if the batch is known to be
+   * applied. Never rejects.
+   */
+  async #send(batch: readonly Write[], usesReserve: boolean): Promise<boolean> {
+    let isApplied = false
+    let calls = batch
+    let retries: readonly Write[] = []
+    try {
+      const repairing = this.#copy.tryRead() === undefined ? this.onUnreadable(batch) : undefined
+      if (repairing !== undefined) await repairing
+      if (!this.writer.isPrepared) await this.writer.prepareClient(this.#hooks.beforeWrite)
+      calls = batch.filter(({ answer }) => answer.isOpen)
+      const reply =
+        calls.length > 0 || batch.length === 0 ? await this.#write(calls, usesReserve) : undefined
+      isApplied = reply !== undefined
+      const throttling = this.#hooks.afterWrite()
+      if (throttling !== undefined) await throttling
+      for (const [index, call] of calls.entries())
+        this.deliver(call, reply!.results[index]!, reply!.zxid)
+    } catch (error) {
+      if (this.#debugLog.isEnabled)
+        this.#debugLog.debug(
+          '%s: a batch has failed (calls: %d): %s',
+          this.log.path,
+          calls.length,
+          failureText(error),
+        )
+      if (codeOf(error) === 'QUOTA_EXCEEDED') logQuota(this.log)
+      if (codeOf(error) === 'QUOTA_EXCEEDED' && !usesReserve)
+        retries = calls.filter((call) => this.mayUseReserve(call))
+      if (calls[0]?.answer.request?.isAbandoned === true) await this.#awaitAbandoned(error)
+      else
+        this.#reject(
+          retries.length > 0 ? calls.filter((call) => !this.mayUseReserve(call)) : calls,
+          error,
+        )
+    }
+    for (const call of batch) if (!retries.includes(call)) this.onEnd(call)
+    if (retries.length === 0) return isApplied
+    this.#debugLog.debug('%s: retries the deletions with the reserve of the state', this.log.path)
+    return this.#send(retries, true)
+  }
+
+  /**
+   * Waits while a timed-out batch is still in flight. Later calls must stay queued here, where a
+   * timeout can still cancel them.
+   */
+  async #awaitAbandoned(error: unknown): Promise<void> {
+    if (codeOf(error) === 'OUTCOME_UNKNOWN')
+      await syncAhead(this.log).catch(ignoring('wait for a batch that has timed out', INTERRUPTED))
+  }
+
+  /** Resolves with `undefined` for an empty batch. */
+  async #write(
+    calls: readonly Write[],
+    usesReserve: boolean,
+  ): Promise<BatchReply<Result> | undefined> {
+    const { session, path } = this.log
+    // Nothing may be written after a batch that cannot be read.
+    if (session.scope.isReadable) this.#copy.read()
+    if (this.#copy.isSequenceLow) {
+      const message = `${path} takes no writes until its imported znodes have been compacted`
+      throw refusalError({ code: 'BAD_DATA', message })
+    }
+    const batchId = batchIdOf(session)
+    const { acked } = this
+    const reserving = usesReserve ? useReserve(this.log) : []
+    const batch = this.batchOf(calls, batchId, usesReserve)
+    const opsOf = (): Op[] => [
+      createBatch(this.log, batch.commands, acked, batchId),
+      ...(batch.ops ?? []),
+      ...reserving,
+    ]
+    const ops = opsOf()
+    const sentAt = session.clock.wall()
+    const replyTo = this.#copy.expect(batchId)
+    const request = new SharedRequest(calls.map(({ answer }) => answer))
+    const [created] = await this.writer.commit(ops, opsOf, request).catch((error: unknown) => {
+      replyTo(undefined)
+      if (codeOf(error) !== 'OUTCOME_UNKNOWN') batch.onRefused?.()
+      throw error
+    })
+    if (created?.kind !== 'create') throw new TypeError('the first result must be a create')
+    this.#copy.onOwnWrite(created.stat.ctime, sentAt)
+    if (calls.length > 0 && this.log.source.isRemote) await this.#copy.catchUp()
+    this.#copy.tryRead()
+    const reply = replyTo(created.stat.czxid)
+    if (this.#debugLog.isEnabled)
+      this.#debugLog.debug(
+        '%s: wrote %s (calls: %d, refused by a limit: %d, still waiting: %d)',
+        path,
+        nameOf(created.path),
+        calls.length,
+        reply?.results.filter((result) => this.isRefusal(result)).length ?? 0,
+        this.waiting.length,
+      )
+    if (calls.length === 0) return undefined
+    this.last = reply && { position: reply.position, zxid: reply.zxid }
+    if (reply?.results.length === batch.results) return reply
+    const { failure } = this.#copy
+    throw outcomeUnknown(
+      `the write to ${path} was made, but its result can no longer be read`,
+      failure,
+    )
+  }
+}
