@@ -70,7 +70,7 @@ function callInTime({ consumer, timeoutMs }: Job, item: QueueItem<Coordinator>):
   })
 }
 
-function timeoutError(timeoutMs: number): Error {
+export function timeoutError(timeoutMs: number): Error {
   const error = new Error(`the consumer has not finished within its timeout of ${timeoutMs} ms`)
   return Object.assign(error, { name: 'TimeoutError', code: 'ETIMEDOUT' })
 }

@@ -139,7 +139,7 @@ function overrideMsOf(
   return backoffMs(metadata.retryDelay ?? rules.delayMs, item.attempt)
 }
 
-function checkCustomDelay(ms: unknown): number {
+export function checkCustomDelay(ms: unknown): number {
   if (typeof ms === 'number' && !Number.isNaN(ms)) return Math.min(Math.max(ms, 0), DELAY_MS_MAX)
   // The rejection of an async function must not end the process.
   Promise.resolve(ms).catch(ignoring('call the function of retryDelay'))

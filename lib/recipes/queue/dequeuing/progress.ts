@@ -22,9 +22,14 @@ const INTERVAL_MS = 100
 
 /** @throws TypeError (`BAD_ARGUMENTS` or `DATA_TOO_LARGE`) */
 export function encodeProgress(value: unknown): string {
+  return `{${valueFieldText('progress', progressText(value))}}`
+}
+
+/** @throws Like `encodeProgress`. */
+export function progressText(value: unknown): string {
   const text = encodeValue(value, BYTES_MAX)
   const bytes = Buffer.byteLength(text)
-  if (bytes <= BYTES_MAX) return `{${valueFieldText('progress', text)}}`
+  if (bytes <= BYTES_MAX) return text
   throw argumentError(
     'DATA_TOO_LARGE',
     `the progress of a job must be at most ${BYTES_MAX} bytes of JSON, not ${bytes}`,

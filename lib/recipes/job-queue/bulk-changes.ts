@@ -1,0 +1,38 @@
+/** Changes many jobs in batches: `retryAll` and `clear`. */
+import type { Coordinator } from '../../app/session/coordinator.js'
+import type { CallLimits } from '../common/timeouts.js'
+import type { BulkOptions } from '../queue/management/bulk-changes.js'
+import { fetchListed, scan } from './listing.js'
+import type { Found, Listed, ListedState } from './listing.js'
+import { OpenQueue } from './stored/open-queue.js'
+import type { Command } from './table/commands.js'
+
+const BATCH_MAX = 200
+
+/** Resolves with the number of jobs on which their command has had an effect. */
+export async function changeAll(
+  session: Coordinator,
+  path: string,
+  state: ListedState,
+  { filter, onProgress, ...limits }: BulkOptions<Buffer, Listed> & CallLimits,
+  commandOf: (found: Found) => Command,
+): Promise<number> {
+  const open = (): OpenQueue => OpenQueue.of(session, path)
+  const all = await open().read((table) => scan(open(), table, state), limits)
+  let count = 0
+  for (let at = 0; at < all.length; at += BATCH_MAX) {
+    let batch = all.slice(at, at + BATCH_MAX)
+    if (filter !== undefined) {
+      const listed = await open().read(() => fetchListed(open(), batch), limits)
+      const verdicts = await Promise.all(
+        listed.map(async (item) => item !== undefined && filter(item)),
+      )
+      batch = batch.filter((_, index) => verdicts[index])
+    }
+    const { writes } = open()
+    const writing = batch.map((found) => writes.submit(commandOf(found), undefined, limits).result)
+    count += (await Promise.all(writing)).filter((result) => result === true).length
+    onProgress?.(Math.min(at + BATCH_MAX, all.length), all.length)
+  }
+  return count
+}

@@ -1,0 +1,124 @@
+/** Implements `result`: waits for the end of a job, and reads what it has left. */
+import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
+import { onAbort } from '../../app/api/abort.js'
+import { describe } from '../../app/api/arguments.js'
+import { perPath } from '../common/per-path.js'
+import { fetchListed, foundOf } from './listing.js'
+import type { Found, Listed } from './listing.js'
+import type { OpenQueue, QueueListener } from './stored/open-queue.js'
+import type { JobTable } from './table/job-table.js'
+import type { Job } from './table/job.js'
+
+export async function awaitResult(
+  queue: OpenQueue,
+  id: string,
+  signal: AbortSignal | undefined,
+): Promise<unknown> {
+  const ended = await queue.read(
+    (table) => {
+      const job = table.find(id)
+      return job && Waits.of(queue).forEnd(job, signal)
+    },
+    { signal },
+  )
+  const [listed] = ended ? await fetchListed(queue, [ended]) : []
+  return resultOf(listed, id, queue.path)
+}
+
+function resultOf(job: Listed | undefined, id: string, path: string): unknown {
+  if (job?.state === 'completed' && job.error === undefined) return job.result
+  const name = `the job ${describe(id)} of ${path}`
+  if (job?.state === 'dead')
+    throw new ZooKeeperError('JOB_FAILED', `${name} has failed: ${job.error}`, { path })
+  const message = job
+    ? `${name} is completed, but its result was not stored: ${job.error}`
+    : `${name} has no result: it is unknown, was cancelled or cleared, or is not kept by the option 'keepCompleted' of its worker`
+  throw new ZooKeeperError('NO_RESULT', message, { path })
+}
+
+interface Wait {
+  check(table: JobTable): void
+  fail(error: unknown): void
+}
+
+/** The calls of one session that wait for jobs of one queue. */
+class Waits implements QueueListener {
+  readonly isWaiting = true
+  readonly #queue: OpenQueue
+  readonly #close: () => void
+  /** By the number of their job. */
+  readonly #waits = new Map<number, Set<Wait>>()
+  readonly #changed = new Set<number>()
+  /** After a reload, all calls are checked. */
+  #table: JobTable
+
+  private constructor(queue: OpenQueue, forget: () => void) {
+    const stop = queue.listen(this)
+    this.#queue = queue
+    this.#close = () => {
+      forget()
+      stop()
+    }
+    this.#table = queue.copy.table
+    queue.updateUrgency()
+  }
+
+  static of(queue: OpenQueue): Waits {
+    return perPath(queue.session, Waits, 'namespace').ensure(
+      queue.path,
+      (forget) => new Waits(queue, forget),
+    )
+  }
+
+  /** Resolves with `undefined` if the job leaves no record. */
+  forEnd(
+    { number, id, createdAt }: Job,
+    signal: AbortSignal | undefined,
+  ): Promise<Found | undefined> {
+    return new Promise((resolve, reject) => {
+      const end = (): void => {
+        stopListening?.()
+        waits.delete(wait)
+        if (waits.size === 0) this.#waits.delete(number)
+        if (this.#waits.size === 0) this.#close()
+      }
+      const wait: Wait = {
+        check: (table) => {
+          const job = table.jobs.get(number)
+          const isSame = job !== undefined && job.id === id && job.createdAt === createdAt
+          const found = isSame ? foundOf(this.#queue, job, 0) : undefined
+          if (found !== undefined && found.state !== 'dead' && found.state !== 'completed') return
+          resolve(found)
+          end()
+        },
+        fail: (error) => {
+          reject(error)
+          end()
+        },
+      }
+      const waits = this.#waits.get(number) ?? new Set()
+      this.#waits.set(number, waits.add(wait))
+      const stopListening = signal && onAbort(signal, () => wait.fail(signal.reason))
+      wait.check(this.#queue.copy.table)
+    })
+  }
+
+  onChange({ number }: Job): void {
+    if (this.#waits.has(number)) this.#changed.add(number)
+  }
+
+  onUpdate(): void {
+    try {
+      this.#queue.session.scope.checkOpen()
+      const { table } = this.#queue
+      if (table === undefined) return
+      const numbers = Array.from(table === this.#table ? this.#changed : this.#waits.keys())
+      this.#changed.clear()
+      this.#table = table
+      for (const number of numbers)
+        for (const wait of this.#waits.get(number) ?? []) wait.check(table)
+    } catch (error) {
+      for (const waits of this.#waits.values()) for (const wait of waits) wait.fail(error)
+    }
+  }
+}

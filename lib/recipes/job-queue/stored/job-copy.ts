@@ -1,0 +1,76 @@
+/**
+ * A process's in-memory copy of the jobs of one queue, with the order in which they are offered.
+ */
+import { heapBudget } from '../../common/budgets.js'
+import type { Stat } from '../../common/persistent-watch.js'
+import { LogCopy } from '../../log/log-copy.js'
+import type { CheckpointHead, CommandBatch } from '../../log/log-znodes.js'
+import { checkVersion } from '../table/commands.js'
+import type { Result, StoredCommands } from '../table/commands.js'
+import { JobOrder } from '../table/job-order.js'
+import type { Head, Row } from '../table/job-records.js'
+import { JobTable } from '../table/job-table.js'
+import type { Job, Segment } from '../table/job.js'
+
+/** A job takes about this many times its bytes in a checkpoint. */
+const HEAP_FACTOR = 3
+
+export class JobCopy extends LogCopy<JobTable, Result> {
+  order: JobOrder = new JobOrder(this.table)
+  /** Called while a new batch is applied, so it must not read the table. */
+  onChange: ((job: Job) => void) | undefined
+  /** Called if a batch of this process has freed a segment. */
+  onUnused: ((segment: Segment) => void) | undefined
+  /** The ids of this process's batches in flight. */
+  readonly ownBatches: Set<string | number> = new Set()
+  protected readonly isObserved = false
+  #isOwnBatch = false
+  #heapBytes = 0
+
+  override close(): void {
+    this.count(undefined)
+    super.close()
+    this.order = new JobOrder(this.table)
+  }
+
+  protected createTable(): JobTable {
+    return new JobTable()
+  }
+
+  protected beginLoad(): undefined {
+    const order = (this.order = new JobOrder(this.table))
+    this.table.listener = {
+      onChange: (job) => {
+        order.update(job)
+        this.onChange?.(job)
+      },
+      onUnused: (segment) => void (this.#isOwnBatch && this.onUnused?.(segment)),
+    }
+  }
+
+  protected override loadHead(head: CheckpointHead & Head): void {
+    checkVersion(head.version)
+    super.loadHead(head)
+    this.table.lastNumber = head.lastNumber
+    this.table.lastCrashAt = head.lastCrashAt
+  }
+
+  protected loadRows(rows: readonly Row[]): void {
+    for (const row of rows) this.table.load(row)
+  }
+
+  protected applyBatch(
+    { commands, seen }: CommandBatch<StoredCommands>,
+    { ctime }: Stat,
+  ): Result[] {
+    this.#isOwnBatch = this.ownBatches.has(seen)
+    return this.table.apply(commands, ctime, String(seen))
+  }
+
+  protected count(table: JobTable | undefined): void {
+    const isLimited = this.log.session.scope.state.heapBytes !== Infinity
+    const heapBytes = isLimited ? HEAP_FACTOR * (table?.bytes ?? 0) : 0
+    heapBudget.usedBytes += heapBytes - this.#heapBytes
+    this.#heapBytes = heapBytes
+  }
+}

@@ -1,0 +1,47 @@
+/** The *note* of a job: the JSON that its last attempt has left in a segment. */
+import { explain } from '../../../core/base/explanation.js'
+import { isError, reasonOf } from '../../../core/base/kind.js'
+import { encodeValue } from '../../../app/api/value-text.js'
+
+const STACK_LENGTH_MAX = 1000
+const REASON_LENGTH_MAX = 200
+
+export interface Note {
+  /** For a completed job: why its result is missing. */
+  readonly error?: string | undefined
+  readonly stack?: string | undefined
+  /** The following fields are those of a completed job. The values are encoded (value-text.ts). */
+  readonly result?: string | undefined
+  readonly progress?: string | undefined
+  readonly startedAt?: number | undefined
+}
+
+export function failureNote(error: unknown): string {
+  const stack = isError(error) && typeof error.stack === 'string' ? error.stack : undefined
+  return JSON.stringify({ error: explain(error), stack: stack?.slice(0, STACK_LENGTH_MAX) })
+}
+
+/** Serializes the result at once, because the program may change it. */
+export function resultNote(
+  result: unknown,
+  fields: Pick<Note, 'progress' | 'startedAt'>,
+  bytesMax: number,
+): { readonly text: string; readonly error?: string } {
+  let error: string
+  try {
+    const text = JSON.stringify({
+      ...fields,
+      result: result === undefined ? undefined : encodeValue(result),
+    })
+    const bytes = Buffer.byteLength(text)
+    if (bytes <= bytesMax) return { text }
+    error = `its record must have at most ${bytesMax} bytes, not ${bytes}`
+  } catch (thrown) {
+    error = reasonOf(thrown).slice(0, REASON_LENGTH_MAX)
+  }
+  return { text: JSON.stringify({ ...fields, error }), error }
+}
+
+export function parseNote(bytes: Buffer | undefined): Note {
+  return bytes === undefined ? {} : (JSON.parse(bytes.toString()) as Note)
+}

@@ -1,0 +1,137 @@
+/**
+ * Reads and deletes the segments of a queue: the znodes with the values, results and errors of its
+ * jobs. They lie beside the log and not in it, so a checkpoint copies no value, and a client
+ * downloads only those that it needs.
+ *
+ * A segment is created in the multi of its batch, never changes, and is never used again once no
+ * job refers to it.
+ */
+import { codeOf } from '../../../core/base/kind.js'
+import { joinPath, parentOf } from '../../../core/protocol/path.js'
+import { INTERRUPTED, ignore } from '../../../app/api/ignored-errors.js'
+import { op } from '../../../app/api/op.js'
+import type { Op } from '../../../app/api/op.js'
+import { failedOp, multisOf } from '../../common/multis.js'
+import { fetchChildren, fetchZnode } from '../../common/reads.js'
+import { ZNODE_BYTES } from '../../log/log-copy.js'
+import type { LogRef } from '../../log/log-znodes.js'
+import type { Segment, Slice } from '../table/job.js'
+
+const PREFIX = 'segment-'
+/** The cache keeps at least the segment that was read last. */
+const CACHED_BYTES_MAX = 1024 * 1024
+/** Unused segments are deleted at once if they take this many bytes, and otherwise periodically. */
+const UNUSED_BYTES_MAX = 256 * 1024
+
+export function segmentPath({ path }: LogRef, name: string): string {
+  return joinPath(parentOf(path), PREFIX + name)
+}
+
+export class Segments {
+  readonly #log: LogRef
+  /** The segment that was read last comes last. */
+  readonly #cache = new Map<Segment, Promise<Buffer | undefined>>()
+  #cachedBytes = 0
+  #unused: string[] = []
+  #unusedBytes = 0
+
+  constructor(log: LogRef) {
+    this.#log = log
+  }
+
+  get hasUnused(): boolean {
+    return this.#unused.length > 0
+  }
+
+  /**
+   * Resolves with the bytes of each slice, which the caller must not change; `undefined` if the
+   * slice is, or if its segment is gone.
+   */
+  async read(slices: readonly (Slice | undefined)[]): Promise<(Buffer | undefined)[]> {
+    const segments = [...new Set(slices.flatMap((slice) => slice?.segment ?? []))]
+    const found = await Promise.all(segments.map((segment) => this.#fetch(segment)))
+    const bySegment = new Map(segments.map((segment, at) => [segment, found[at]]))
+    return slices.map(
+      (slice) =>
+        slice && bySegment.get(slice.segment)?.subarray(slice.start, slice.start + slice.bytes),
+    )
+  }
+
+  /** Returns true if `deleteUnused` is due. */
+  onUnused({ name, bytes }: Segment): boolean {
+    this.#unused.push(name)
+    this.#unusedBytes += bytes + ZNODE_BYTES
+    return this.#unusedBytes >= UNUSED_BYTES_MAX
+  }
+
+  /** Deletes the segments that this process has freed. Never rejects. */
+  deleteUnused(): Promise<void> {
+    this.#unusedBytes = 0
+    return this.#delete(this.#unused.splice(0))
+  }
+
+  /**
+   * Deletes the segments that a process has left behind when it ended.
+   *
+   * @param fetchUsed Resolves with the segments in use, at a time after its call.
+   */
+  async deleteOrphans(fetchUsed: () => Promise<ReadonlyMap<string, Segment>>): Promise<void> {
+    const { session, path } = this.#log
+    const children = await fetchChildren(session, parentOf(path))
+    const names = children.flatMap((name) =>
+      name.startsWith(PREFIX) ? name.slice(PREFIX.length) : [],
+    )
+    const used = await fetchUsed()
+    await this.#delete(names.filter((name) => !used.has(name)))
+  }
+
+  #fetch(segment: Segment): Promise<Buffer | undefined> {
+    let fetching = this.#cache.get(segment)
+    if (fetching !== undefined) this.#evict(segment)
+    else {
+      const { session } = this.#log
+      const path = segmentPath(this.#log, segment.name)
+      const read = session.scope.held.overtake(() => fetchZnode(session, path))
+      fetching = read.then(
+        (found) => (found?.data.length === segment.bytes ? found.data : undefined),
+        (error: unknown) => {
+          this.#evict(segment)
+          throw error
+        },
+      )
+    }
+    for (const oldest of this.#cache.keys()) {
+      if (this.#cachedBytes + segment.bytes <= CACHED_BYTES_MAX) break
+      this.#evict(oldest)
+    }
+    this.#cache.set(segment, fetching)
+    this.#cachedBytes += segment.bytes + ZNODE_BYTES
+    return fetching
+  }
+
+  #evict(segment: Segment): void {
+    if (this.#cache.delete(segment)) this.#cachedBytes -= segment.bytes + ZNODE_BYTES
+  }
+
+  async #delete(names: readonly string[]): Promise<void> {
+    const ops = names.map((name) => op.delete(segmentPath(this.#log, name)))
+    await Promise.all(
+      Array.from(multisOf(this.#log.session, [], ops), (multi) => this.#send(multi)),
+    )
+  }
+
+  /** Another process may delete the same segments. */
+  async #send(ops: readonly Op[]): Promise<void> {
+    const { session } = this.#log
+    try {
+      await session.scope.held.overtake(() => session.patient.multi(ops))
+    } catch (error) {
+      ignore(error, 'delete the values of finished jobs', 'NO_NODE', 'NO_AUTH', INTERRUPTED)
+      if (codeOf(error) !== 'NO_NODE' || ops.length === 1) return
+      const rest = ops.filter((each) => each !== failedOp(ops, error))
+      const half = Math.ceil(rest.length / 2)
+      const halves = [rest.slice(0, half), rest.slice(half)].filter(({ length }) => length > 0)
+      await Promise.all(halves.map((each) => this.#send(each)))
+    }
+  }
+}

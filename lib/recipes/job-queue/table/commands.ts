@@ -1,0 +1,131 @@
+/**
+ * The commands of a queue, as they are stored. job-table.ts applies them. Their meaning is part of
+ * the stored format, so a command carries everything that decides it, and a new rule needs a new
+ * command or a new `VERSION`.
+ *
+ * A command with `bytes` owns that many bytes of its batch's segment, after those of the commands
+ * before it. A command with `run` has an effect only during that run, and one with `version` only
+ * while the job has that version.
+ */
+import type { JobOptions, JobState } from './job.js'
+
+/** The version of the commands and of the rows of a checkpoint. */
+export const VERSION = 1
+
+/** Adds a job, unless one with its id is waiting or running. Returns its number, or 0. */
+export type Put = readonly [
+  kind: 'put',
+  bytes: number,
+  id: string | null,
+  key: string | null,
+  priority: number,
+  delayMs: number,
+  options?: JobOptions,
+]
+
+/**
+ * Like `put`, but an existing job gets the new value. Returns `'conflict'` if that job has another
+ * key, or another priority although `mustMatchPriority` is set.
+ */
+export type Replace = readonly [
+  kind: 'replace',
+  bytes: number,
+  id: string,
+  key: string | null,
+  priority: number,
+  delayMs: number | null,
+  mustMatchPriority: boolean,
+  options?: JobOptions,
+]
+
+/**
+ * Starts the first `count` offered jobs that are waiting, due and the first of their key, unless
+ * the queue is paused. Returns their numbers. It is applied after all other commands of its batch.
+ *
+ * `offered` has pairs of a first and a last number.
+ */
+export type Take = readonly [kind: 'take', owner: string, count: number, offered: readonly number[]]
+
+/**
+ * Ends a job with success, and keeps it if there is a note. That also holds after its run has been
+ * lost, while the job waits with the same version.
+ */
+export type Complete = readonly [
+  kind: 'complete',
+  bytes: number,
+  job: number,
+  run: string,
+  version: string,
+]
+
+/** Returns the job to its place, with one more failure. */
+export type Fail = readonly [
+  kind: 'fail',
+  bytes: number,
+  job: number,
+  run: string,
+  backoffMs: number,
+  retryDelayMs: number,
+]
+
+/** Returns the job to its place, with one more crash. */
+export type Expire = readonly [
+  kind: 'expire',
+  bytes: number,
+  job: number,
+  run: string,
+  backoffMs: number,
+  wasAlone: boolean,
+]
+
+/** Removes the oldest ended jobs beyond these bounds, and at most `limit`. Returns their number. */
+export type Trim = readonly [
+  kind: 'trim',
+  state: 'dead' | 'completed',
+  limit: number,
+  ageMsMin: number,
+  ageMsMax: number | null,
+  countMax: number | null,
+  bytesMax: number | null,
+]
+
+export type Command =
+  | Put
+  | Replace
+  | Take
+  | Complete
+  | Fail
+  | Expire
+  | Trim
+  /** Makes the job a dead letter, with one more failure. */
+  | readonly [kind: 'bury', bytes: number, job: number, run: string]
+  /** Returns the job to its place or, with a delay, to the end of its priority. */
+  | readonly [kind: 'release', job: number, run: string, delayMs: number | null]
+  /** Releases all jobs of that owner. */
+  | readonly [kind: 'leave', owner: string]
+  | readonly [kind: 'progress', job: number, run: string, text: string]
+  | readonly [kind: 'cancel', id: string, evenIfRunning: boolean]
+  /** Ends the delay or the backoff. */
+  | readonly [kind: 'runNow', id: string]
+  /** Shortens a backoff that was computed from a longer `retryDelay`. */
+  | readonly [kind: 'hasten', job: number, version: string, byMs: number, retryDelayMs: number]
+  | readonly [kind: 'remove', job: number, version: string, state: Exclude<JobState, 'running'>]
+  /** Puts a dead letter back as a new job. Returns `'conflict'` if its id is in use. */
+  | readonly [kind: 'retry', job: number, version: string]
+  /** `null` pauses until `resume`. A pause never shortens another one. */
+  | readonly [kind: 'pause', durationMs: number | null]
+  | readonly [kind: 'resume']
+  /** Gives a value or a note a new place, if it is still in the old one. */
+  | readonly [kind: 'move', bytes: number, job: number, segment: string, start: number]
+
+/** The commands that are not described above return whether they had an effect. */
+export type Result = boolean | number | 'conflict' | readonly number[]
+
+/** The commands of a batch, after a header. A batch without commands has no header either. */
+export type StoredCommands = readonly [] | readonly [Header, ...Command[]]
+
+export type Header = readonly [version: number, segmentBytes: number]
+
+export function checkVersion(version: unknown): void {
+  if (version !== VERSION) throw new TypeError(`its version is ${String(version)}, not ${VERSION}`)
+}

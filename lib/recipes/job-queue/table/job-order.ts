@@ -1,0 +1,129 @@
+/**
+ * The order in which a process offers to take the jobs of a table. It is no part of the stored
+ * format.
+ *
+ * A job is *free* if it is waiting, due and the first of its key. Free jobs go by priority and then
+ * by their place. A *repeat* keeps its place, so repeats could starve the other jobs. Therefore
+ * repeats and first attempts alternate once a first attempt has waited for `STARVING_MS`, and among
+ * the repeats, the one that has been due longest goes first.
+ */
+import { SlotHeap } from '../../../core/base/slot-heap.js'
+import type { JobRecords } from './job-records.js'
+import type { Job } from './job.js'
+
+const STARVING_MS = 2000
+/** One call of `advance` frees at most this many jobs, so that the event loop is not blocked. */
+const FREED_MAX = 5000
+
+export class JobOrder {
+  readonly #table: JobRecords
+  readonly #firstAttempts = new SlotHeap<Job>(byPlace)
+  readonly #repeats = new SlotHeap<Job>(
+    (left, right) =>
+      left.priority - right.priority || left.dueAt - right.dueAt || byPlace(left, right),
+  )
+  readonly #delayed = new SlotHeap<Job>((left, right) => left.dueAt - right.dueAt)
+  /** The due jobs that this process leaves to others for a while. */
+  readonly #resting = new SlotHeap<Job>((left, right) => left.restsUntil - right.restsUntil)
+  #now = 0
+  #wasRepeat = false
+
+  constructor(table: JobRecords) {
+    this.#table = table
+  }
+
+  /** As of the last `advance`. */
+  get delayedCount(): number {
+    return this.#delayed.size
+  }
+
+  /** The priority of the first free job; `Infinity` if there is none. */
+  get firstPriority(): number {
+    const [first, repeat] = [this.#firstAttempts.first, this.#repeats.first]
+    return Math.min(first?.priority ?? Infinity, repeat?.priority ?? Infinity)
+  }
+
+  /** When `advance` has more to do. */
+  get nextAt(): number {
+    const [delayed, resting] = [this.#delayed.first, this.#resting.first]
+    return Math.min(delayed?.dueAt ?? Infinity, resting?.restsUntil ?? Infinity)
+  }
+
+  /** Call this after each change of a job. */
+  update(job: Job): void {
+    this.#file(job, job.previous === undefined)
+  }
+
+  /**
+   * Frees the jobs that are due. Returns false if it must be called again.
+   *
+   * @param now An estimate, which may be lower than the last one.
+   */
+  advance(now: number): boolean {
+    this.#now = now
+    for (let count = 0; this.nextAt <= now; count++) {
+      if (count === FREED_MAX) return false
+      const delayed = this.#delayed.first
+      this.update(delayed !== undefined && delayed.dueAt <= now ? delayed : this.#resting.first!)
+    }
+    return true
+  }
+
+  /**
+   * Returns the first free jobs.
+   *
+   * @param ending Running jobs that the same batch ends, so that the next ones of their keys count.
+   */
+  first(count: number, ending: readonly Job[]): Job[] {
+    const successors = ending.flatMap(({ next, state }) => (state === 'running' && next) || [])
+    for (const job of successors) this.#file(job, true)
+    const jobs: Job[] = []
+    for (let wasRepeat = this.#wasRepeat; jobs.length < count;) {
+      const heap = this.#nextHeap(wasRepeat)
+      const job = heap.shift()
+      if (job === undefined) break
+      if (job.dueAt > this.#dueUpTo) this.update(job)
+      else jobs.push(job)
+      wasRepeat = heap === this.#repeats
+    }
+    for (const job of jobs) job.heap!.add(job)
+    for (const job of successors) this.update(job)
+    return jobs
+  }
+
+  /** Call this when this process starts a job. */
+  onStart(job: Job): void {
+    this.#wasRepeat = job.history === 'repeat'
+  }
+
+  get #dueUpTo(): number {
+    return Math.max(this.#now, this.#table.time)
+  }
+
+  #nextHeap(wasRepeat: boolean): SlotHeap<Job> {
+    const [first, repeat] = [this.#firstAttempts.first, this.#repeats.first]
+    if (first === undefined) return this.#repeats
+    if (repeat === undefined || byPlace(first, repeat) < 0) return this.#firstAttempts
+    const starves = first.priority === repeat.priority && this.#now - first.dueAt >= STARVING_MS
+    return starves && wasRepeat ? this.#firstAttempts : this.#repeats
+  }
+
+  #file(job: Job, isFirstOfKey: boolean): void {
+    job.heap?.delete(job)
+    job.heap = this.#heapOf(job, isFirstOfKey)
+    job.heap?.add(job)
+  }
+
+  #heapOf(job: Job, isFirstOfKey: boolean): SlotHeap<Job> | undefined {
+    if (job.state !== 'waiting' || !this.#table.has(job)) return undefined
+    const now = this.#dueUpTo
+    if (job.dueAt > now) return this.#delayed
+    if (job.restsUntil > now) return this.#resting
+    if (!isFirstOfKey) return undefined
+    return job.history === 'repeat' ? this.#repeats : this.#firstAttempts
+  }
+}
+
+export function byPlace(left: Job, right: Job): number {
+  return left.priority - right.priority || left.queuedAt - right.queuedAt || left.turn - right.turn
+}

@@ -1,0 +1,375 @@
+/**
+ * The deterministic state machine of a queue: the rules of commands.ts. They keep ids unique, keys
+ * in order, and a job with one owner. Which job to offer, and every backoff, is decided by a
+ * worker.
+ */
+import { assert } from '../../../core/base/assert.js'
+import { advanceTime } from '../../log/log-table.js'
+import { checkVersion } from './commands.js'
+import type { Command, Complete, Expire, Fail, Put, Replace, Result } from './commands.js'
+import type { StoredCommands, Take, Trim } from './commands.js'
+import { JobRecords } from './job-records.js'
+import { Job, Segment, Slice } from './job.js'
+import type { Run } from './job.js'
+
+export class JobTable extends JobRecords {
+  /** Grows when a run is ended or cancelled by somebody else than its owner. It is not stored. */
+  interruptions = 0
+  /** These describe the batch that is being applied. */
+  #batchId = ''
+  #wall = 0
+  #segment: Segment | undefined
+  #offset = 0
+  /** Stays true if a command throws, because the batch is then applied only in part. */
+  #isApplying = false
+
+  /**
+   * Applies one batch, and returns the result of each command.
+   *
+   * @param wall The leader's time of the write.
+   * @throws TypeError if the batch has another format. The table must not be used afterwards.
+   */
+  apply(stored: StoredCommands, wall: number, batchId: string): Result[] {
+    assert(!this.#isApplying, 'a batch must not follow one that was applied in part')
+    this.#isApplying = true
+    advanceTime(this, wall)
+    if (this.pausedUntil <= this.time) this.pausedUntil = 0
+    const [header, ...commands] = stored
+    if (header !== undefined) checkVersion(header[0])
+    const segment = header?.[1] ? new Segment(batchId, header[1], this.time) : undefined
+    this.#batchId = batchId
+    this.#wall = wall
+    this.#segment = segment
+    this.#offset = 0
+    if (segment !== undefined) {
+      this.segments.set(batchId, segment)
+      // A command may free what an earlier one has stored, and a later one may store more.
+      segment.usedBytes += 1
+    }
+    const results = commands.map((command) => command[0] !== 'take' && this.#run(command))
+    for (let at = 0; at < commands.length; at++)
+      if (commands[at]![0] === 'take') results[at] = this.#take(commands[at] as Take)
+    if (segment !== undefined) {
+      segment.usedBytes -= 1
+      this.dropIfUnused(segment)
+    }
+    this.#isApplying = false
+    return results
+  }
+
+  #run(command: Exclude<Command, Take>): Result {
+    switch (command[0]) {
+      case 'put':
+        return this.#put(command, this.#slice(command[1]))
+      case 'replace':
+        return this.#replace(command, this.#slice(command[1]))
+      case 'complete':
+        return this.#complete(command, this.#slice(command[1]))
+      case 'fail':
+        return this.#fail(command, this.#slice(command[1]))
+      case 'expire':
+        return this.#expire(command, this.#slice(command[1]))
+      case 'bury':
+        return this.#bury(command[2], command[3], this.#slice(command[1]))
+      case 'release':
+        return this.#release(command[1], command[2], command[3])
+      case 'leave':
+        for (const { number, run } of this.running)
+          if (run!.owner === command[1]) this.#release(number, run!.id, null)
+        return true
+      case 'progress':
+        return this.#changeRun(this.#inRun(command[1], command[2]), { progress: command[3] })
+      case 'cancel':
+        return this.#cancel(this.byId.get(command[1]), command[2])
+      case 'runNow':
+        return this.#hasten(this.byId.get(command[1]), Infinity, 0)
+      case 'hasten': {
+        const job = this.#inVersion(command[1], command[2])
+        return (job?.retryDelayMs ?? 0) > command[4] && this.#hasten(job, command[3], command[4])
+      }
+      case 'remove': {
+        const job = this.#inVersion(command[1], command[2])
+        return job?.state === command[3] && this.#remove(job)
+      }
+      case 'retry':
+        return this.#retry(this.#inVersion(command[1], command[2]))
+      case 'pause':
+        this.pausedUntil = Math.max(this.pausedUntil, this.time + (command[1] ?? Infinity))
+        return true
+      case 'resume':
+        this.pausedUntil = 0
+        return true
+      case 'trim':
+        return this.#trim(command)
+      case 'move':
+        return this.#move(
+          this.jobs.get(command[2]),
+          command[3],
+          command[4],
+          this.#slice(command[1]),
+        )
+      default:
+        throw new TypeError(`no command is named ${JSON.stringify((command as Command)[0])}`)
+    }
+  }
+
+  /** Returns the next bytes of the batch's segment. */
+  #slice(bytes: number): Slice | undefined {
+    if (bytes === 0) return undefined
+    const start = this.#offset
+    this.#offset += bytes
+    if (!(bytes > 0 && this.#offset <= (this.#segment?.bytes ?? 0)))
+      throw new TypeError('a command has bytes that its segment lacks')
+    return new Slice(this.#segment!, start, bytes)
+  }
+
+  #inRun(number: number, run: string): Job | undefined {
+    const job = this.jobs.get(number)
+    return job?.run?.id === run ? job : undefined
+  }
+
+  #inVersion(number: number, version: string): Job | undefined {
+    const job = this.jobs.get(number)
+    return job?.version === version ? job : undefined
+  }
+
+  #put([, , id, key, priority, delayMs, options]: Put, value: Slice | undefined): number {
+    if (id !== null && this.byId.has(id)) return 0
+    const job = new Job(++this.lastNumber, id ?? undefined, key ?? undefined, priority, this.#wall)
+    job.version = this.#batchId
+    job.queuedAt = job.dueAt = this.time + delayMs
+    job.turn = job.number
+    job.value = value
+    job.options = options
+    this.add(job)
+    return job.number
+  }
+
+  #replace(command: Replace, value: Slice | undefined): Result {
+    const [, bytes, id, key, priority, delayMs, mustMatchPriority, options] = command
+    const job = this.byId.get(id)
+    if (job === undefined)
+      return this.#put(['put', bytes, id, key, priority, delayMs ?? 0, options!], value)
+    if ((key !== null && key !== job.key) || (mustMatchPriority && priority !== job.priority))
+      return 'conflict'
+    this.beforeChange(job)
+    this.setSlice(job, 'value', value)
+    this.setSlice(job, 'note', undefined)
+    job.version = this.#batchId
+    job.options = options
+    job.failures = job.crashes = job.changedAt = job.retryDelayMs = 0
+    job.hasCrashedAlone = false
+    if (job.run !== undefined) job.run = { ...job.run, isReplaced: true }
+    if (delayMs !== null && delayMs > 0) this.#moveToEnd(job, delayMs)
+    else if (delayMs !== null || job.history !== 'new') this.#endDelay(job, this.time)
+    this.changed(job)
+    return job.number
+  }
+
+  #take([, owner, count, offered]: Take): number[] {
+    const taken: number[] = []
+    if (this.pausedUntil > this.time) return taken
+    const run: Run = { id: this.#batchId, owner, startedAt: this.#wall }
+    for (let at = 0; at < offered.length; at += 2) {
+      const last = Math.min(offered[at + 1]!, this.lastNumber)
+      for (let number = offered[at]!; number <= last && taken.length < count; number++) {
+        const job = this.jobs.get(number)
+        if (job?.state !== 'waiting' || job.dueAt > this.time || job.previous !== undefined)
+          continue
+        this.beforeChange(job)
+        job.state = 'running'
+        job.run = run
+        if (job.history === 'new') job.history = 'started'
+        this.changed(job)
+        taken.push(number)
+      }
+    }
+    return taken
+  }
+
+  /**
+   * Ends the run, and returns the job if the run's outcome applies to it. The caller must then call
+   * `changed`, `end` or `delete`. A cancelled job is removed instead, and a replaced one waits.
+   */
+  #endRun(number: number, runId: string): Job | undefined {
+    const job = this.#inRun(number, runId)
+    if (job === undefined) return undefined
+    const { isCancelled, isReplaced } = job.run!
+    if (isCancelled) {
+      this.delete(job)
+      return undefined
+    }
+    this.beforeChange(job)
+    job.state = 'waiting'
+    job.run = undefined
+    if (!isReplaced) return job
+    job.history = 'repeat'
+    this.changed(job)
+    return undefined
+  }
+
+  #complete([, , number, run, version]: Complete, note: Slice | undefined): boolean {
+    const late = this.#inVersion(number, version)
+    const job = late?.state === 'waiting' ? late : this.#endRun(number, run)
+    if (job === undefined) return false
+    if (note === undefined) this.delete(job)
+    else {
+      this.#record(job, note)
+      this.end(job, 'completed')
+    }
+    return true
+  }
+
+  #fail([, , number, run, backoffMs, retryDelayMs]: Fail, note: Slice | undefined): boolean {
+    const job = this.#endRun(number, run)
+    if (job === undefined) return false
+    this.#record(job, note)
+    job.failures += 1
+    job.hasCrashedAlone = false
+    this.#backOff(job, backoffMs, retryDelayMs)
+    return true
+  }
+
+  #expire([, , number, run, backoffMs, wasAlone]: Expire, note: Slice | undefined): boolean {
+    if (this.#inRun(number, run) === undefined) return false
+    this.interruptions += 1
+    this.lastCrashAt = this.#wall
+    const job = this.#endRun(number, run)
+    if (job === undefined) return false
+    // The version stays, so that a process that was only blocked can still complete the job.
+    if (note !== undefined) this.setSlice(job, 'note', note)
+    job.changedAt = this.#wall
+    job.crashes += 1
+    job.hasCrashedAlone = wasAlone
+    this.#backOff(job, backoffMs, 0)
+    return true
+  }
+
+  #bury(number: number, run: string, note: Slice | undefined): boolean {
+    const job = this.#endRun(number, run)
+    if (job === undefined) return false
+    this.#record(job, note)
+    job.failures += 1
+    this.end(job, 'dead')
+    return true
+  }
+
+  #release(number: number, run: string, delayMs: number | null): boolean {
+    const job = this.#endRun(number, run)
+    if (job === undefined) return false
+    if (delayMs !== null) this.#moveToEnd(job, delayMs)
+    this.changed(job)
+    return true
+  }
+
+  #record(job: Job, note: Slice | undefined): void {
+    this.beforeChange(job)
+    this.setSlice(job, 'note', note)
+    job.version = this.#batchId
+    job.changedAt = this.#wall
+  }
+
+  #backOff(job: Job, backoffMs: number, retryDelayMs: number): void {
+    job.dueAt = this.time + backoffMs
+    job.retryDelayMs = retryDelayMs
+    job.history = 'repeat'
+    this.changed(job)
+  }
+
+  #moveToEnd(job: Job, delayMs: number): void {
+    job.queuedAt = job.dueAt = this.time + delayMs
+    job.turn = ++this.lastNumber
+    job.retryDelayMs = 0
+    if (job.history === 'repeat') job.history = 'started'
+  }
+
+  /** A job that has awaited a delay goes to the end, and one that has awaited a retry stays. */
+  #endDelay(job: Job, dueAt: number): void {
+    if (job.queuedAt > this.time) this.#moveToEnd(job, 0)
+    else job.dueAt = Math.min(job.dueAt, dueAt)
+  }
+
+  #hasten(job: Job | undefined, byMs: number, retryDelayMs: number): boolean {
+    if (job?.state !== 'waiting' || job.dueAt <= this.time) return false
+    this.beforeChange(job)
+    this.#endDelay(job, Math.max(job.dueAt - byMs, this.time))
+    job.retryDelayMs = retryDelayMs
+    this.changed(job)
+    return true
+  }
+
+  #changeRun(job: Job | undefined, change: Partial<Run>): boolean {
+    if (job?.run === undefined) return false
+    this.beforeChange(job)
+    job.run = { ...job.run, ...change }
+    this.changed(job)
+    return true
+  }
+
+  #cancel(job: Job | undefined, evenIfRunning: boolean): boolean {
+    if (job?.state === 'waiting') return this.#remove(job)
+    if (job === undefined || !evenIfRunning) return false
+    this.interruptions += 1
+    this.byId.delete(job.id!)
+    this.#removeResultsOf(job)
+    return this.#changeRun(job, { isCancelled: true })
+  }
+
+  #remove(job: Job): true {
+    if (job.state === 'waiting') this.#removeResultsOf(job)
+    this.delete(job)
+    return true
+  }
+
+  /** Otherwise the id of a removed job would give the result of an earlier one. */
+  #removeResultsOf({ id }: Job): void {
+    for (let job = id === undefined ? id : this.endedById.lastOf(id); job !== undefined;) {
+      const { previous } = job
+      if (job.state === 'completed') this.delete(job)
+      job = previous
+    }
+  }
+
+  #retry(job: Job | undefined): Result {
+    if (job?.state !== 'dead') return false
+    const { id = null, key = null, priority, options, value } = job
+    if (this.#put(['put', 0, id, key, priority, 0, options!], value) === 0) return 'conflict'
+    this.delete(job)
+    return true
+  }
+
+  #trim(trim: Trim): number {
+    const [, state, limit] = trim
+    let count = 0
+    for (const job of this[state]) {
+      if (count === limit || !isExcess(this, job, trim, this.time)) break
+      this.delete(job)
+      count += 1
+    }
+    return count
+  }
+
+  #move(job: Job | undefined, segment: string, start: number, slice: Slice | undefined): boolean {
+    for (const field of ['value', 'note'] as const) {
+      const old = job?.[field]
+      if (old?.segment.name !== segment || old.start !== start || old.bytes !== slice?.bytes)
+        continue
+      this.beforeChange(job!)
+      this.setSlice(job!, field, slice)
+      return true
+    }
+    return false
+  }
+}
+
+/** True if the command removes that job, which must be the oldest in its state. */
+export function isExcess(table: JobRecords, oldest: Job, trim: Trim, time: number): boolean {
+  const [, state, , ageMsMin, ageMsMax, countMax, bytesMax] = trim
+  const ageMs = time - oldest.dueAt
+  if (ageMs < ageMsMin) return false
+  return (
+    ageMs > (ageMsMax ?? Infinity) ||
+    table[state].size > (countMax ?? Infinity) ||
+    table.completedBytes > (bytesMax ?? Infinity)
+  )
+}

@@ -1,0 +1,201 @@
+/** The record of one job, and its form in a checkpoint. */
+import type { Carrier } from '../../../app/api/job-channels.js'
+import type { SlotHeap } from '../../../core/base/slot-heap.js'
+
+/** A waiting job whose `dueAt` is in the future counts as delayed. */
+export type JobState = 'waiting' | 'running' | 'dead' | 'completed'
+
+/** A znode with the values, results and errors of one batch. It is named by the batch's id. */
+export class Segment {
+  readonly name: string
+  readonly bytes: number
+  readonly writtenAt: number
+  /** The bytes of the slices that jobs refer to. At 0, the znode can be deleted. */
+  usedBytes = 0
+
+  constructor(name: string, bytes: number, writtenAt: number) {
+    this.name = name
+    this.bytes = bytes
+    this.writtenAt = writtenAt
+  }
+}
+
+/** A part of a segment. It is never empty. */
+export class Slice {
+  readonly segment: Segment
+  readonly start: number
+  readonly bytes: number
+
+  constructor(segment: Segment, start: number, bytes: number) {
+    this.segment = segment
+    this.start = start
+    this.bytes = bytes
+  }
+}
+
+/** What only workers read of the options of `put`. */
+export interface JobOptions {
+  readonly attempts?: number | undefined
+  readonly retryDelay?: number | undefined
+  readonly carrier?: Carrier | undefined
+}
+
+/** One attempt. It is immutable, so the jobs of one `take` share it. */
+export interface Run {
+  /** The id of the batch that has taken the job. */
+  readonly id: string
+  readonly owner: string
+  /** By the leader's wall clock. */
+  readonly startedAt: number
+  /** The job has got another value meanwhile, so this attempt does not end it. */
+  readonly isReplaced?: true
+  /** The job is gone for its callers. Its record only holds up its key until the attempt ends. */
+  readonly isCancelled?: true
+  /** The encoded value of `item.progress`. */
+  readonly progress?: string
+}
+
+/** Times are on the scale of `LogTable.time`, unless they are said to be by the wall clock. */
+export class Job {
+  /** Numbers start again in an empty queue, so a command names a job's run or version too. */
+  readonly number: number
+  readonly id: string | undefined
+  readonly key: string | undefined
+  readonly priority: number
+  /** By the leader's wall clock. */
+  readonly createdAt: number
+  state: JobState = 'waiting'
+  /** The id of the last batch that has put, replaced or ended the job, or counted a failure. */
+  version = ''
+  /** The job's place among those of its priority is `queuedAt`, and then `turn`. */
+  queuedAt = 0
+  turn = 0
+  /** When the job may start. For a dead or completed job: when it has ended. */
+  dueAt = 0
+  value: Slice | undefined
+  /** The JSON of its last error, or of its result. */
+  note: Slice | undefined
+  options: JobOptions | undefined
+  run: Run | undefined
+  failures = 0
+  crashes = 0
+  /** True if no other job can have caused the last crash. */
+  hasCrashedAlone = false
+  /** The time of the last failure or crash, or of the end, by the leader's wall clock. */
+  changedAt = 0
+  /** The worker's `retryDelay` if that has decided `dueAt`, and otherwise 0. */
+  retryDelayMs = 0
+  /** `repeat`: the job waits again after a failure, a crash or a replacement during its run. */
+  history: 'new' | 'started' | 'repeat' = 'new'
+
+  /** The neighbours among the jobs of its key or, once it has ended, among those of its id. */
+  previous: Job | undefined
+  next: Job | undefined
+
+  /** These three belong to the process's `JobOrder`. */
+  heap: SlotHeap<Job> | undefined
+  slot = -1
+  restsUntil = 0
+
+  constructor(
+    number: number,
+    id: string | undefined,
+    key: string | undefined,
+    priority: number,
+    createdAt: number,
+  ) {
+    this.number = number
+    this.id = id
+    this.key = key
+    this.priority = priority
+    this.createdAt = createdAt
+  }
+}
+
+type SliceFields = readonly [segment: string, start: number, bytes: number] | null
+
+/** The fields of a job that a plain `put` leaves at their defaults. */
+const RARE_FIELDS = [
+  'state',
+  'options',
+  'run',
+  'failures',
+  'crashes',
+  'hasCrashedAlone',
+  'changedAt',
+  'retryDelayMs',
+  'history',
+] as const
+
+type RareFields = Partial<Pick<Job, (typeof RARE_FIELDS)[number]>>
+
+/** One job in a checkpoint. Its times count from `createdAt`, which makes them short. */
+export type JobFields = readonly [
+  number: number,
+  id: string | null,
+  key: string | null,
+  priority: number,
+  createdAt: number,
+  version: string,
+  queuedAt: number,
+  turn: number,
+  dueAt: number,
+  value: SliceFields,
+  note: SliceFields,
+  rare?: RareFields,
+]
+
+const DEFAULTS = new Job(0, undefined, undefined, 0, 0)
+
+export function fieldsOf(job: Job): JobFields {
+  const { createdAt } = job
+  const fields: JobFields = [
+    job.number,
+    job.id ?? null,
+    job.key ?? null,
+    job.priority,
+    createdAt,
+    job.version,
+    job.queuedAt - createdAt,
+    job.turn,
+    job.dueAt - createdAt,
+    sliceFieldsOf(job.value),
+    sliceFieldsOf(job.note),
+  ]
+  // Only `options` can differ from its default before a job's first start.
+  if (job.history === 'new' && job.options === undefined) return fields
+  const rare: Record<string, unknown> = {}
+  for (const name of RARE_FIELDS) if (job[name] !== DEFAULTS[name]) rare[name] = job[name]
+  return [...fields, rare] as unknown as JobFields
+}
+
+/** @throws TypeError if a segment is unknown. */
+export function jobOf(fields: JobFields, segments: ReadonlyMap<string, Segment>): Job {
+  const createdAt = fields[4]
+  const job = new Job(
+    fields[0],
+    fields[1] ?? undefined,
+    fields[2] ?? undefined,
+    fields[3],
+    createdAt,
+  )
+  job.queuedAt = createdAt + fields[6]
+  job.turn = fields[7]
+  job.dueAt = createdAt + fields[8]
+  job.value = sliceOf(fields[9], segments)
+  job.note = sliceOf(fields[10], segments)
+  // Most jobs can share the string of their segment.
+  job.version = job.value?.segment.name === fields[5] ? job.value.segment.name : fields[5]
+  return fields[11] === undefined ? job : Object.assign(job, fields[11])
+}
+
+function sliceFieldsOf(slice: Slice | undefined): SliceFields {
+  return slice === undefined ? null : [slice.segment.name, slice.start, slice.bytes]
+}
+
+function sliceOf(fields: SliceFields, segments: ReadonlyMap<string, Segment>): Slice | undefined {
+  if (fields === null) return undefined
+  const segment = segments.get(fields[0])
+  if (segment === undefined) throw new TypeError(`the segment ${fields[0]} is unknown`)
+  return new Slice(segment, fields[1], fields[2])
+}

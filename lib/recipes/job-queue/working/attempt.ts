@@ -1,0 +1,207 @@
+/**
+ * One run of a job in this process: whether it is still held, its signals, and the writes that end
+ * it. The program sees it as a `QueueItem`.
+ */
+import { ZooKeeperError } from '../../../core/protocol/zookeeper-error.js'
+import { CallerContext } from '../../../app/api/caller-context.js'
+import { refusalError } from '../../../app/api/refusal.js'
+import type { Coordinator } from '../../../app/session/coordinator.js'
+import type { TimerHandle } from '../../../app/session/lifecycle/port.js'
+import { keepMsOf } from '../../common/ownership.js'
+import type { JobWrite } from '../stored/job-writes.js'
+import type { OpenQueue } from '../stored/open-queue.js'
+import type { Command } from '../table/commands.js'
+import type { Job, JobOptions, Run } from '../table/job.js'
+
+/** The pause after each write of the progress. */
+const PROGRESS_MS = 100
+
+/** What an attempt needs of the object that has taken it. */
+export interface Holder {
+  /** A session that does not resume. */
+  readonly session: Coordinator
+  readonly queue: OpenQueue
+  onEnding(attempt: Attempt): void
+  /** The attempt does nothing more. If the table still has its run, that must be released. */
+  onOver(attempt: Attempt): void
+}
+
+export class Attempt {
+  readonly holder: Holder
+  /** The record may change, or be replaced by a reload, so the following fields are copies. */
+  readonly job: Job
+  readonly run: Run
+  readonly version: string
+  readonly failures: number
+  readonly options: JobOptions | undefined
+  /** The zxid of the batch that has taken the job. */
+  readonly token: number
+  /** The caller must not change it. */
+  readonly value: Buffer
+  /** The newest encoded value of `item.progress`. */
+  progress: string | undefined
+  /** Why the work should stop, although the job is still held. */
+  interruption: unknown
+  isCancelled = false
+  /** True if the job has been lost because the thread was blocked. */
+  wasBlocked = false
+  /** True if the program could have learned of a loss. */
+  mayKnow = false
+  #state: 'held' | 'lost' | 'ended' = 'held'
+  #lossReason: unknown
+  #lost: AbortController | undefined
+  #stopping: AbortController | undefined
+  #context: CallerContext | undefined
+  /** True while the job's function runs. */
+  #isBusy = false
+  #keepTimer: TimerHandle
+  #progressTimer: TimerHandle
+
+  constructor(holder: Holder, job: Job, token: number, value: Buffer) {
+    this.holder = holder
+    this.job = job
+    this.run = job.run!
+    this.version = job.version
+    this.failures = job.failures
+    this.options = job.options
+    this.token = token
+    this.value = value
+  }
+
+  /** A name for messages. */
+  get path(): string {
+    return labelOf(this.holder.queue.path, this.job.number)
+  }
+
+  get isHeld(): boolean {
+    if (this.#state === 'held' && !this.holder.session.alive) this.lose(false)
+    return this.#state === 'held'
+  }
+
+  get isLost(): boolean {
+    return !this.isHeld && this.#state === 'lost'
+  }
+
+  get hasSignal(): boolean {
+    return (this.#lost ?? this.#stopping) !== undefined
+  }
+
+  get lost(): AbortSignal {
+    this.#context ??= new CallerContext()
+    this.#lost ??= new AbortController()
+    if (this.isLost) this.#lost.abort(this.#lossReason)
+    return this.#lost.signal
+  }
+
+  get signal(): AbortSignal {
+    this.#context ??= new CallerContext()
+    this.#stopping ??= new AbortController()
+    if (this.interruption !== undefined || this.isLost)
+      this.#stopping.abort(this.interruption ?? this.#lossReason)
+    return this.#stopping.signal
+  }
+
+  interrupt(reason: unknown): void {
+    this.interruption ??= reason
+    this.#context?.run(() => this.#stopping?.abort(reason))
+  }
+
+  onCancelled(): void {
+    if (this.isCancelled || this.#state !== 'held') return
+    this.isCancelled = true
+    const { path } = this
+    this.interrupt(new ZooKeeperError('JOB_CANCELLED', 'the job was cancelled', { path }))
+  }
+
+  /**
+   * While the job's function runs, a lost attempt is not released, for a limited time. So if the
+   * session survives, the job does not run twice at once.
+   */
+  setBusy(isBusy: boolean): void {
+    this.#isBusy = isBusy
+    if (!isBusy && this.#state === 'lost') this.#finish()
+  }
+
+  /** @param isGone True if the table no longer has this run. */
+  lose(isGone: boolean): void {
+    if (this.#state !== 'held') return
+    const { session } = this.holder
+    this.#state = 'lost'
+    this.wasBlocked = !session.alive && session.scope.wasBlocked
+    this.#lossReason = session.endReason ?? lossOf(this.path, isGone && session.alive)
+    if (!this.#isBusy || isGone || session.endReason !== undefined) this.#finish()
+    else this.#keepTimer = session.clock.setTimer(keepMsOf(session), () => this.#finish())
+    this.#context?.run(() => {
+      this.#lost?.abort(this.#lossReason)
+      this.#stopping?.abort(this.#lossReason)
+    })
+  }
+
+  /** Sends the first value at once, and then the newest one after each pause. */
+  setProgress(text: string): void {
+    if (!this.isHeld || this.interruption !== undefined) return
+    this.progress = text
+    if (this.#progressTimer !== undefined) return
+    const { session, queue } = this.holder
+    void queue.writes.send(['progress', this.job.number, this.run.id, text])
+    this.#progressTimer = session.clock.setTimer(PROGRESS_MS, () => {
+      this.#progressTimer = undefined
+      if (this.progress !== text) this.setProgress(this.progress!)
+    })
+  }
+
+  /**
+   * Ends the attempt with that command.
+   *
+   * @throws ZooKeeperError if the attempt is not held.
+   */
+  end(command: Command, note?: string): JobWrite {
+    if (!this.isHeld) throw this.#lossReason ?? lossOf(this.path, true)
+    this.#state = 'ended'
+    const write = this.holder.queue.writes.submit(command, note)
+    write.result.then(this.#finish, this.#finish)
+    this.holder.onEnding(this)
+    return write
+  }
+
+  completion(note: string | undefined): Command {
+    return ['complete', bytesOf(note), this.job.number, this.run.id, this.version]
+  }
+
+  /** Has no effect if the attempt is not held. */
+  async release(delayMs: number | null = null): Promise<void> {
+    if (this.isHeld) await this.end(['release', this.job.number, this.run.id, delayMs]).result
+  }
+
+  /** Resolves with false if the job was cancelled or replaced. */
+  async bury(note: string): Promise<boolean> {
+    const { result } = this.end(['bury', bytesOf(note), this.job.number, this.run.id], note)
+    return (await result) === true
+  }
+
+  readonly #finish = (): void => {
+    const { clock } = this.holder.session
+    for (const timer of [this.#keepTimer, this.#progressTimer])
+      if (timer !== undefined) clock.clearTimer(timer)
+    this.holder.onOver(this)
+  }
+}
+
+/** Names a job in messages. There is no such znode. */
+export function labelOf(queue: string, number: number): string {
+  return `${queue}#${number}`
+}
+
+export function bytesOf(note: string | undefined): number {
+  return note === undefined ? 0 : Buffer.byteLength(note)
+}
+
+function lossOf(path: string, isGone: boolean): Error {
+  const message = `${path} is not held any more`
+  return isGone
+    ? refusalError({ code: 'NO_NODE', message: `${message}: its attempt has ended` })
+    : refusalError({
+        code: 'CONNECTION_LOSS',
+        message: `${message}: the session's lease lapsed (the process was paused, or reached no leader)`,
+      })
+}

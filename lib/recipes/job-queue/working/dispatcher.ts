@@ -1,0 +1,374 @@
+/**
+ * Takes the jobs of one queue for all workers of one session. Whenever they have capacity, it adds
+ * one `take` to the next batch, which also has the results of the jobs that have just ended.
+ *
+ * A `take` offers *spare* jobs besides the wanted number, so a process loses no round trip when
+ * another one is faster.
+ *
+ * A write that ends a run may fail. So once a second, the dispatcher releases the runs of its owner
+ * that it does not hold, and counts the crashes of owners that are gone (owners.ts).
+ */
+import { codeOf } from '../../../core/base/kind.js'
+import { withoutContext } from '../../../app/api/caller-context.js'
+import { INTERRUPTED, ignoring } from '../../../app/api/ignored-errors.js'
+import type { Coordinator } from '../../../app/session/coordinator.js'
+import type { TimerHandle } from '../../../app/session/lifecycle/port.js'
+import { supervision } from '../../../app/session/lifecycle/supervision.js'
+import { deleteOwn } from '../../common/contender-znodes.js'
+import { Users, perPath } from '../../common/per-path.js'
+import { onAliveChange } from '../../common/session-lifecycle.js'
+import type { JobWrite } from '../stored/job-writes.js'
+import { failureNote } from '../stored/notes.js'
+import type { OpenQueue, QueueListener } from '../stored/open-queue.js'
+import type { Take } from '../table/commands.js'
+import type { JobTable } from '../table/job-table.js'
+import type { Job } from '../table/job.js'
+import { Attempt } from './attempt.js'
+import type { Holder } from './attempt.js'
+import { createOwner, expiryOf, isGone, orphansOf, ownerPath } from './owners.js'
+
+/** With more in one `take`, one process would get all jobs of a short queue. */
+const WANTED_MAX = 100
+const SPARE_MAX = 400
+/** The factor by which the number of spare jobs shrinks after a `take` that has needed none. */
+const SPARE_DECAY = 0.9
+const REVIEW_MS = 500
+/** An owner stays this long after its last use, because its successor would cost a write. */
+const LINGER_MS = 5000
+/** While a job is delayed, the leader's clock is read this often, because it may be adjusted. */
+const CLOCK_MS = 30_000
+/** The pause after a `take` was refused for lack of space. */
+const FULL_MS = 500
+
+/** A worker, or a call that waits for one job. */
+export interface Taker {
+  /** The number of jobs that it could start now. */
+  readonly capacity: number
+  /** The option of that name. */
+  readonly deaths: number
+  onTaken(attempt: Attempt): void
+  /** No job can be taken, or the session has ended. */
+  onError(error: unknown): void
+}
+
+export class Dispatcher implements Holder, QueueListener {
+  readonly session: Coordinator
+  readonly queue: OpenQueue
+  isWaiting = false
+  readonly #users: Users
+  readonly #takers = new Set<Taker>()
+  /** The attempts whose runs must not be released, each with the function to call at its end. */
+  readonly #attempts = new Map<Attempt, () => void>()
+  /** The jobs whose attempts the next batch ends. */
+  #ending: Job[] = []
+  #owner: string | undefined
+  /** True from the request for a `take` until its jobs have started. */
+  #isTaking = false
+  /** That `take`, once it is submitted. */
+  #write: JobWrite | undefined
+  #spare = 0
+  #timer: TimerHandle
+  #timerAt = Infinity
+  #restsUntil = -Infinity
+  #reviewedAt = -Infinity
+  /** What the attempts were last compared with. */
+  #checked: { readonly table: JobTable; readonly interruptions: number } | undefined
+
+  private constructor(session: Coordinator, queue: OpenQueue, forget: () => void) {
+    this.session = session
+    this.queue = queue
+    const stops = [forget, queue.listen(this), onAliveChange(session, this.#onAliveChange)]
+    this.#users = new Users(session, () => {
+      for (const stop of stops) stop()
+      this.#setTimer(Infinity)
+      if (this.#owner === undefined || session.endReason !== undefined) return
+      this.#leave()
+      deleteOwn(session, ownerPath(queue.log, this.#owner)).catch(
+        ignoring('delete the owner of jobs', 'NO_AUTH', INTERRUPTED),
+      )
+    })
+    this.#users.lingerMs = LINGER_MS
+  }
+
+  /** @param session The present session of the queue's own. */
+  static of(session: Coordinator, queue: OpenQueue): Dispatcher {
+    return perPath(session, Dispatcher, 'namespace').ensure(queue.path, (forget) =>
+      withoutContext(() => new Dispatcher(session, queue, forget)),
+    )
+  }
+
+  /** @returns The function that removes the taker. */
+  add(taker: Taker): () => void {
+    const endUse = this.#users.add()
+    this.#takers.add(taker)
+    if (this.session.endReason === undefined) this.onUpdate()
+    else this.#onAliveChange()
+    return () => {
+      this.#takers.delete(taker)
+      this.request()
+      endUse()
+    }
+  }
+
+  onUpdate(): void {
+    this.#withTable((table) => {
+      this.#checkAttempts(table)
+      if (this.session.clock.mono() - this.#reviewedAt >= REVIEW_MS) this.#review(table)
+    })
+    this.request()
+  }
+
+  /** Call this when a taker's capacity has changed. */
+  request(): void {
+    if (this.#isTaking) return
+    const wants = this.#wanted > 0 && this.session.alive
+    let nextAt = Infinity
+    if (wants)
+      this.#withTable((table) => {
+        const now = this.queue.copy.now()
+        const restMs = Math.max(
+          table.pausedUntil - now,
+          this.#restsUntil - this.session.clock.mono(),
+        )
+        const { order } = this.queue.copy
+        const hasMore = !order.advance(now)
+        const mayHaveFree = order.firstPriority < Infinity || this.#ending.some(({ next }) => next)
+        if (restMs > 0) nextAt = now + restMs
+        else if (mayHaveFree) withoutContext(() => void this.#take())
+        else nextAt = hasMore ? now : order.nextAt
+      })
+    if (!this.#isTaking) this.#ending = []
+    this.#setTimer(nextAt)
+    this.isWaiting = wants && !this.#isTaking
+    this.queue.updateUrgency()
+  }
+
+  onEnding({ job }: Attempt): void {
+    if (job.next !== undefined) this.#ending.push(job)
+  }
+
+  onOver(attempt: Attempt): void {
+    const onEnd = this.#attempts.get(attempt)
+    if (onEnd === undefined) return
+    this.#attempts.delete(attempt)
+    if (attempt.isLost) this.#withTable((table) => this.#review(table))
+    onEnd()
+  }
+
+  get #wanted(): number {
+    let wanted = 0
+    for (const { capacity } of this.#takers) wanted += Math.max(capacity, 0)
+    return Math.min(wanted, WANTED_MAX)
+  }
+
+  #withTable(use: (table: JobTable) => void): void {
+    let table: JobTable | undefined
+    try {
+      table = this.queue.table
+    } catch (error) {
+      return this.#fail(error)
+    }
+    if (table !== undefined) use(table)
+  }
+
+  #fail(error: unknown): void {
+    for (const taker of Array.from(this.#takers)) taker.onError(this.session.endReason ?? error)
+  }
+
+  #setTimer(at: number): void {
+    if (at === this.#timerAt) return
+    const { clock } = this.session
+    if (this.#timer !== undefined) clock.clearTimer(this.#timer)
+    this.#timer = undefined
+    this.#timerAt = at
+    if (at === Infinity) return
+    const waitMs = Math.max(Math.ceil(at - this.queue.copy.now()), 0)
+    const fire = (): void => {
+      this.#setTimer(Infinity)
+      if (waitMs > CLOCK_MS) this.queue.writes.publishLeaderTime()
+      this.request()
+    }
+    this.#timer = withoutContext(() => clock.setTimer(Math.min(waitMs, CLOCK_MS), fire))
+  }
+
+  /** Never rejects. */
+  async #take(): Promise<void> {
+    const { session, queue } = this
+    this.#isTaking = true
+    const endUse = this.#users.add()
+    const endJob = session.jobs.begin({ name: `a take from ${queue.path}`, onClose: this.#onClose })
+    try {
+      this.#owner ??= await createOwner(session, queue.log)
+      let offer: { readonly wanted: number; readonly jobs: readonly Job[] } | undefined
+      const write = queue.writes.submit(() => {
+        offer = this.#offer()
+        return offer && takeOf(this.#owner!, offer.wanted, offer.jobs)
+      })
+      this.#write = write
+      const numbers = await write.result
+      if (offer !== undefined && Array.isArray(numbers)) {
+        this.#adaptSpare(offer.wanted, offer.jobs, numbers)
+        await this.#start(numbers, write.batchId, write.zxid)
+      }
+    } catch (error) {
+      if (codeOf(error) !== 'QUOTA_EXCEEDED' && codeOf(error) !== 'OUTCOME_UNKNOWN')
+        this.#fail(error)
+      this.#restsUntil = session.clock.mono() + FULL_MS
+    }
+    this.#isTaking = false
+    this.#write = undefined
+    this.request()
+    endJob()
+    endUse()
+  }
+
+  #offer(): { readonly wanted: number; readonly jobs: readonly Job[] } | undefined {
+    const { copy } = this.queue
+    const [wanted, ending] = [this.#wanted, this.#ending.splice(0)]
+    if (wanted === 0 || this.#owner === undefined || !this.session.alive || !copy.isCurrent)
+      return undefined
+    copy.order.advance(copy.now())
+    const spare = Math.min(Math.round(this.#spare), 8 * wanted + 32)
+    const jobs = copy.order.first(wanted + spare, ending)
+    return jobs.length === 0 ? undefined : { wanted: Math.min(wanted, jobs.length), jobs }
+  }
+
+  #adaptSpare(wanted: number, offered: readonly Job[], taken: readonly number[]): void {
+    const last = taken[wanted - 1]
+    const needed =
+      last === undefined
+        ? 2 * offered.length
+        : offered.findIndex(({ number }) => number === last) + 1
+    this.#spare = Math.min(Math.max(SPARE_DECAY * this.#spare, 1.5 * (needed - wanted)), SPARE_MAX)
+  }
+
+  /** Reads the values of the jobs that a batch has taken, and gives the jobs to the takers. */
+  async #start(numbers: readonly number[], runId: string, token: number): Promise<void> {
+    const { queue, session } = this
+    const inRun = (number: number): Job | undefined => {
+      const job = queue.copy.read().jobs.get(number)
+      return job?.run?.id === runId ? job : undefined
+    }
+    const jobs = numbers.flatMap((number) => inRun(number) ?? [])
+    const contents = await queue.fetchContents(jobs, false).catch(async (error: unknown) => {
+      if (codeOf(error) !== 'BAD_DATA') throw error
+      return Promise.all(jobs.map((job) => this.#fetchOrBury(job, runId)))
+    })
+    for (const [at, { number }] of jobs.entries()) {
+      const [job, value] = [inRun(number), contents[at]?.value]
+      if (job === undefined) continue
+      const taker = this.#nextTaker()
+      const { isReplaced, isCancelled } = job.run!
+      // Only the result of the batch has shown this process all jobs that were put before it.
+      const isOvertaken = queue.copy.order.firstPriority < job.priority
+      if (!taker || !value || isReplaced || isCancelled || isOvertaken || !session.alive)
+        void queue.writes.send(['release', number, runId, null])
+      else taker.onTaken(this.#begin(job, token, value))
+    }
+  }
+
+  /** A job without its value would stop the queue. */
+  async #fetchOrBury(job: Job, runId: string): Promise<{ readonly value: Buffer } | undefined> {
+    try {
+      return (await this.queue.fetchContents([job], false))[0]
+    } catch (error) {
+      if (codeOf(error) !== 'BAD_DATA') throw error
+      const note = failureNote(error)
+      return void (await this.queue.writes.send(
+        ['bury', Buffer.byteLength(note), job.number, runId],
+        note,
+      ))
+    }
+  }
+
+  /** The takers get jobs in rotation. */
+  #nextTaker(): Taker | undefined {
+    for (const taker of this.#takers) {
+      if (taker.capacity <= 0) continue
+      if (this.#takers.size > 1 && this.#takers.delete(taker)) this.#takers.add(taker)
+      return taker
+    }
+    return undefined
+  }
+
+  #begin(job: Job, token: number, value: Buffer): Attempt {
+    const attempt = new Attempt(this, job, token, value)
+    const endUse = this.#users.add()
+    const endJob = this.session.jobs.begin({
+      name: `the item ${attempt.path}`,
+      onClose: this.#onClose,
+    })
+    this.#attempts.set(attempt, () => {
+      endJob()
+      endUse()
+    })
+    this.queue.copy.order.onStart(job)
+    return attempt
+  }
+
+  #checkAttempts(table: JobTable): void {
+    const { interruptions } = table
+    if (this.#checked?.table === table && this.#checked.interruptions === interruptions) return
+    this.#checked = { table, interruptions }
+    for (const attempt of Array.from(this.#attempts.keys())) {
+      const run = table.jobs.get(attempt.job.number)?.run
+      if (run?.id !== attempt.run.id) attempt.lose(true)
+      else if (run.isCancelled) attempt.onCancelled()
+    }
+  }
+
+  #review(table: JobTable): void {
+    const { queue, session } = this
+    if (!session.alive) return
+    this.#reviewedAt = session.clock.mono()
+    if (this.#owner !== undefined && !this.#isTaking && isGone(queue.log, this.#owner)) {
+      this.#owner = undefined
+      for (const attempt of Array.from(this.#attempts.keys())) attempt.lose(true)
+    }
+    if (this.#takers.size > 0) {
+      const deaths = Math.max(...Array.from(this.#takers, (taker) => taker.deaths))
+      for (const job of orphansOf(queue.log, table))
+        void queue.writes.send(...expiryOf(table, job, deaths))
+    }
+    const held = new Set(
+      Array.from(this.#attempts.keys(), ({ job, run }) => `${job.number} ${run.id}`),
+    )
+    for (const { number, run } of table.running) {
+      const isStray = run!.owner === this.#owner && !held.has(`${number} ${run!.id}`)
+      if (isStray && run!.id !== this.#write?.batchId)
+        void queue.writes.send(['release', number, run!.id, null])
+    }
+  }
+
+  readonly #onAliveChange = (): void => {
+    const { alive, endReason } = this.session
+    if (alive) {
+      this.#reviewedAt = -Infinity
+      return this.onUpdate()
+    }
+    for (const attempt of Array.from(this.#attempts.keys())) attempt.lose(false)
+    if (endReason === undefined) return
+    this.#fail(endReason)
+    this.#users.end()
+  }
+
+  /** An orderly end is no crash, except at a worker's memory limit. */
+  readonly #onClose = (): void => {
+    if (this.#owner !== undefined && supervision()?.blamesJobs !== true) this.#leave()
+    this.#owner = undefined
+  }
+
+  #leave(): void {
+    void this.queue.writes.send(['leave', this.#owner!])
+    this.queue.writes.sendAll()
+  }
+}
+
+function takeOf(owner: string, count: number, jobs: readonly Job[]): Take {
+  const offered: number[] = []
+  for (const { number } of jobs) {
+    if (offered.at(-1) === number - 1) offered[offered.length - 1] = number
+    else offered.push(number, number)
+  }
+  return ['take', owner, count, offered]
+}
