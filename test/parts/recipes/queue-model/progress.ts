@@ -92,6 +92,7 @@ export class Progress {
   #failedItemEndedAt = 0
   #pausedAt = Infinity
   #abortedAt = -Infinity
+  #replacedAt = -Infinity
 
   constructor(timing: Timing) {
     this.#timing = timing
@@ -118,7 +119,7 @@ export class Progress {
       const job = this.#jobs.get(item.place) ?? newJob(item)
       job.isWritten ||= item.failures > item.earlierFailures || item.data !== job.item.data
       // A client must read a replaced item again before it can lock it.
-      if (item.data !== job.item.data) job.freeAt = Infinity
+      if (item.data !== job.item.data) [job.freeAt, this.#replacedAt] = [Infinity, at]
       job.item = item
       const isBlocked = item.key !== undefined && keys.has(item.key)
       keys.add(item.key)
@@ -198,6 +199,8 @@ export class Progress {
     const { lagMs } = this.#timing
     const quietAt = Math.max(this.#startedAt, this.#calmAt)
     if (this.#at - quietAt <= IDLE_MS + lagMs) return
+    // A client can lose one more race, against a replacement.
+    const lostMs = this.#replacedAt > quietAt ? lagMs : 0
     for (const [consumer, { freeAt, asks, runs }] of this.#consumers) {
       if (!asks || runs >= consumer.concurrency) continue
       for (const job of this.#jobs.values()) {
@@ -206,7 +209,7 @@ export class Progress {
           : job.readyAt
         const idleMs = this.#at - Math.max(quietAt, freeAt, readyAt)
         ensure(
-          idleMs <= IDLE_MS + lagMs * (job.item.delayedBy ? 2 : 1) + consumer.rateMs,
+          idleMs <= IDLE_MS + lagMs * (job.item.delayedBy ? 2 : 1) + lostMs + consumer.rateMs,
           () =>
             `progress: ${job.item.data} is ready, but session ${consumer.caller} has idled for ${Math.round(idleMs)} ms`,
         )
