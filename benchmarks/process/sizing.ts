@@ -63,6 +63,7 @@ function measure(totalMib: number, kind: string): Figures {
 
 function limitOf(refusal: string): string {
   if (refusal.includes('of the heap')) return 'heap'
+  if (refusal.includes('the queue is full')) return 'queue'
   return refusal.includes('A store gets at most') ? 'store' : 'state'
 }
 

@@ -49,7 +49,7 @@ reports.work(
   },
   {
     concurrency: 10,
-    keepCompleted: { count: 10_000, age: 8 * 24 * 3_600_000, evict: true },
+    keepCompleted: { count: 10_000, age: 8 * 24 * 3_600_000 },
     keepDead: { count: 1000 },
   },
 )

@@ -16,7 +16,7 @@ test.serial('a benchmark with sizes runs with the given one', async (t) => {
 testWithMounts('the sizing table has what fits into a container of the given size', async (t) => {
   t.timeout(300_000)
   const { stdout } = await bench(...'sizing --memory-mib 512 --bytes 10000'.split(' '))
-  t.regex(stdout, /^\| 512 MiB \| \d+ \| \d{3} MiB \| [\d,]{3,5} \(store\) .* \d,\d{3} \(state\) /m)
+  t.regex(stdout, /^\| 512 MiB \| \d+ \| \d{3} MiB \| [\d,]{3,5} \(store\) .* \d,\d{3} \(queue\) /m)
   await t.throwsAsync(bench('sizing', '--kinds', 'locks'), { message: /found locks/ })
 })
 

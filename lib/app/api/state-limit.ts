@@ -10,8 +10,7 @@ const REARM_SHARE = 0.7
 
 const ADVICE =
   'Delete znodes that you no longer need, or give every member more memory. ' +
-  'The limit follows from the heap and the container, unless the option `maxStateBytes` sets it. ' +
-  'Job results are deleted to make space if they were stored with `keepCompleted: { evict: true }`'
+  'The limit follows from the heap and the container, unless the option `maxStateBytes` sets it'
 
 function mib(bytes: number): string {
   return `${Number((bytes / 2 ** 20).toFixed(2))} MiB`
@@ -20,6 +19,16 @@ function mib(bytes: number): string {
 /** The reason for a refused write. */
 export function stateFullReason(bytes: number, limitBytes: number): string {
   return `the state has ${mib(bytes)}, and this write would take it over the leader's limit of ${mib(limitBytes)}. ${ADVICE}`
+}
+
+/** The reason for a refused job. `limitBytes` is known only on a replica. */
+export function queueFullReason(bytes: number, limitBytes: number | undefined): string {
+  if (limitBytes === undefined)
+    return 'the queue is full: it has used up its share of the state, or the hard limit of a quota'
+  return (
+    `the queue is full: the state has ${mib(bytes)}, and the share of a queue of this size ends at ${mib(limitBytes)}. ` +
+    `Waiting jobs, delayed jobs and dead letters count towards that share. ${ADVICE}`
+  )
 }
 
 export class StateWarning {

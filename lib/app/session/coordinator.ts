@@ -642,7 +642,8 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
   /**
    * Limits the number of znodes or the bytes of data in a subtree. An omitted limit keeps its
    * value, and −1 removes a limit. Only `hardCount` and `hardBytes` are enforced. They are exact,
-   * so a full quota also stops the workers of a queue, unless you set {@link QuotaLimits.reserve}.
+   * except that the workers of queues may exceed them by up to 1,000 znodes and 64 KiB, so that
+   * they can empty a queue whose quota is full. Apache ZooKeeper does not make that exception.
    *
    * As in ZooKeeper, quotas are stored below `/zookeeper/quota`, where everybody may write unless
    * you set an ACL. There, `<path>/zookeeper_limits` has the limits, and `zookeeper_stats` beside
@@ -652,7 +653,7 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
    *   a descendant has a quota, because quotas cannot be nested. The message names the other quota,
    *   by its path in the whole tree even in a namespace.
    * @throws TypeError (`BAD_ARGUMENTS`) for the root, for `/zookeeper` and its subtree, or if
-   *   neither a limit nor `reserve` is given.
+   *   no limit is given.
    */
   abstract setQuota(path: string, limits: QuotaLimits, options?: RequestOptions): Promise<void>
 

@@ -277,12 +277,12 @@ function retentionIn(location: string, fields: Fields): Retention {
 
 function quotaIn(location: string, quota: unknown): QuotaLine | undefined {
   if (quota === undefined) return undefined
+  // A file may have the field `reserve`. It changes nothing, because every quota has a reserve.
   const fields = fieldsOf(location, quota, [...LIMITS, 'reserve', 'enforced'])
   const [count, bytes, hardCount, hardBytes] = LIMITS.map((name) => {
     return integerIn(location, fields, name, 0, Number.MAX_SAFE_INTEGER)
   })
-  const [reserve, enforced] = ['reserve', 'enforced'].map((name) => flagIn(location, fields, name))
-  return { count, bytes, hardCount, hardBytes, reserve, enforced }
+  return { count, bytes, hardCount, hardBytes, enforced: flagIn(location, fields, 'enforced') }
 }
 
 function flagIn(location: string, fields: Fields, name: string): boolean {

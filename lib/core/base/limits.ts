@@ -69,7 +69,7 @@ export const STATE_RESERVE_BYTES: number = 2 * MIB
  * item becomes a dead letter. They get only a part, because their bytes stay in use.
  */
 export const REPLACING_RESERVE_BYTES: number = 1.25 * MIB
-/** The znodes by which the workers of queues may exceed a hard quota that has a reserve. */
+/** The znodes by which the workers of queues may exceed a hard quota. */
 export const QUOTA_RESERVE_COUNT = 1000
 /** The bytes of data by which they may exceed it. */
 export const QUOTA_RESERVE_BYTES: number = 64 * 1024

@@ -65,8 +65,8 @@ export const ERRNO = {
    */
   RECONFIG_DISABLED: -123,
   /**
-   * The write would exceed the hard limit of a quota, the size limit of the state, or the limit for
-   * the ephemerals of one session.
+   * The write would exceed the hard limit of a quota, the size limit of the state, a queue's share
+   * of it, or the limit for the ephemerals of one session.
    */
   QUOTA_EXCEEDED: -125,
   /**

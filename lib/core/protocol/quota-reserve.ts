@@ -1,8 +1,7 @@
 /**
  * The *reserve of a quota* lets a queue's workers lock and move jobs although a hard quota is full.
- * Only a quota with the option `reserve` has one. A multi asks for it by deleting a znode of this
- * name, which it has created just before. For other quotas, and at Apache ZooKeeper, these are
- * two ordinary operations. core/tree/quotas.ts counts the reserve.
+ * A multi asks for it by deleting a znode of this name, which it has created just before. At Apache
+ * ZooKeeper, these are two ordinary operations. core/tree/quotas.ts counts the reserve.
  */
 import { nameOf } from './path.js'
 import type { Operation } from './request.js'

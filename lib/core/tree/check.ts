@@ -107,9 +107,13 @@ function checkZnode(tree: CheckedTree, path: string, znode: Znode): void {
   assert(znode.stat.mzxid === znode.mzxid, 'a cached stat must have its znode’s mzxid')
   assert(znode.stat.pzxid === znode.pzxid, 'a cached stat must have its znode’s pzxid')
   assert(!isSystemPath(path) || znode.czxid === 0, 'a system znode must have czxid 0')
+  let childBytes = 0
   for (const name of names) {
-    assert(tree.get(joinPath(path, name)) !== undefined, 'each child that a znode lists must exist')
+    const child = tree.get(joinPath(path, name))
+    assert(child !== undefined, 'each child that a znode lists must exist')
+    childBytes += child.bytes
   }
+  assert(znode.childBytes === childBytes, 'childBytes must equal the size of the children')
   if (path !== '/') {
     const parent = tree.get(parentOf(path))
     assert(parent?.hasChild(nameOf(path), znode) === true, 'a znode must be listed by its parent')

@@ -1,5 +1,5 @@
 /**
- * An index of the completed jobs that queues keep with `keepCompleted: { evict: true }`. The leader
+ * An index of the completed jobs that queues keep with `keepCompleted`. The leader
  * evicts them when a write needs their space (leader/eviction.ts). Like the usage of a quota, the
  * index is neither stored nor part of the digest.
  */
@@ -13,6 +13,7 @@ import type { Znode } from './znode.js'
 /** recipes/queue/znodes/outcome-format.ts defines the format. */
 const FOLDER = '/completed'
 const NAME = /^(?:id=[^,@]+,)?(\d+)\.\d+$/
+const NEWLINE = 0x0a
 
 /** The kept results of one queue. */
 export interface ResultFolder {
@@ -27,6 +28,7 @@ export class KeptResults {
   #bytes = 0
   /** The bytes that were added in the latest period of `RESULT_KEPT_MS_MIN`, and the one before. */
   #recent = { period: 0, bytes: 0, earlierBytes: 0 }
+  #protected = { period: NaN, bytes: 0 }
 
   constructor(tree: Pick<Store, 'get'>) {
     this.#tree = tree
@@ -41,10 +43,25 @@ export class KeptResults {
     const { period, bytes, earlierBytes } = this.#recent
     const periodsAgo = Math.abs(periodOf(wall) - period)
     const youngBytes = (periodsAgo < 2 ? bytes : 0) + (periodsAgo < 1 ? earlierBytes : 0)
-    let oldBytes = this.#bytes - youngBytes
+    return Math.max(this.#bytes - youngBytes - this.#protectedBytes(), 0)
+  }
+
+  /**
+   * Like `evictableBytes`, but includes the young results. It reads the ACLs only once in a period,
+   * because each put may ask.
+   */
+  unprotectedBytes(wall: number): number {
+    const period = periodOf(wall)
+    if (period !== this.#protected.period)
+      this.#protected = { period, bytes: this.#protectedBytes() }
+    return this.#bytes - this.#protected.bytes
+  }
+
+  #protectedBytes(): number {
+    let bytes = 0
     for (const [path, folder] of this.#folders)
-      if (isProtected(this.#tree.get(path))) oldBytes -= folder.bytes
-    return Math.max(oldBytes, 0)
+      if (isProtected(this.#tree.get(path))) bytes += folder.bytes
+    return bytes
   }
 
   /** Must be called for each new znode. */
@@ -91,10 +108,17 @@ function isEvictable(name: string, znode: Znode): boolean {
   const createdAt = NAME.exec(name)?.[1]
   if (createdAt === undefined || znode.owner !== 0 || znode.version !== 0) return false
   const data = znode.peekData()
-  return data !== undefined && startsWith(data, `{"evict":true,"createdAt":${createdAt},`)
+  if (data === undefined) return false
+  if (hasAt(data, 0, `{"evict":true,"createdAt":${createdAt},`)) return true
+  // A record without that beginning has the time later in its first line.
+  const fields = `,"createdAt":${createdAt},"startedAt":`
+  for (let at = 0, end = data.indexOf(NEWLINE); at < end; at++)
+    if (hasAt(data, at, fields)) return true
+  return false
 }
 
-function startsWith(data: Uint8Array, ascii: string): boolean {
-  for (let at = 0; at < ascii.length; at++) if (data[at] !== ascii.charCodeAt(at)) return false
+function hasAt(data: Uint8Array, start: number, ascii: string): boolean {
+  for (let at = 0; at < ascii.length; at++)
+    if (data[start + at] !== ascii.charCodeAt(at)) return false
   return true
 }

@@ -102,7 +102,7 @@ export class Quotas {
   }
 
   /**
-   * Charges the net growth since the savepoint to each exceeded quota that has a reserve. The
+   * Charges the net growth since the savepoint to the reserve of each exceeded quota. The
    * reserve begins at the present usage, which may be far above a limit that was lowered.
    *
    * @returns False if a reserve is too small. The caller must then roll back.
@@ -111,7 +111,7 @@ export class Quotas {
     const atSavepoint = new Map(this.#undo?.toReversed().map(({ path, before }) => [path, before]))
     for (const [root, before] of atSavepoint) {
       const after = this.#quotas.get(root)
-      if (before === undefined || after?.limits.reserve !== true) continue
+      if (before === undefined || after === undefined) continue
       const { countHardLimit, byteHardLimit } = after.limits
       const charge = (field: keyof Usage, limit: number): number => {
         const growth = after[field] - before[field]
@@ -260,8 +260,6 @@ export interface QuotaLimits {
   readonly bytes: number
   readonly countHardLimit: number
   readonly byteHardLimit: number
-  /** True if a multi that asks for the reserve may exceed the hard limits. */
-  readonly reserve: boolean
 }
 
 export const NO_LIMITS: QuotaLimits = Object.freeze({
@@ -269,7 +267,6 @@ export const NO_LIMITS: QuotaLimits = Object.freeze({
   bytes: -1,
   countHardLimit: -1,
   byteHardLimit: -1,
-  reserve: false,
 })
 
 /** `parseLimits` rejects a text with more bytes than this. */
@@ -278,7 +275,7 @@ const TEXT_BYTES_MAX = 1024
 /**
  * Parses the text of ZooKeeper's tools: `count=5,bytes=100`, and for hard limits
  * `count=-1,bytes=-1=;byteHardLimit=100;countHardLimit=5`. The odd `=` makes old parsers ignore the
- * rest. A quota with a reserve also has the pair `reserve=1`, which ZooKeeper keeps and ignores.
+ * rest. Other pairs, such as `reserve=1`, are ignored.
  *
  * @returns `undefined` if the text is too long or not a list of key=number pairs. Missing data
  *   means no limits.
@@ -300,7 +297,6 @@ export function parseLimits(data: Uint8Array | undefined): QuotaLimits | undefin
     bytes: valueOf('bytes'),
     countHardLimit: valueOf('countHardLimit'),
     byteHardLimit: valueOf('byteHardLimit'),
-    reserve: valueOf('reserve') === 1,
   }
 }
 

@@ -23,6 +23,8 @@ const SPARSE_FACTOR = 1.5
 export interface Family {
   created: number
   count: number
+  /** The size of the children in the state, without their descendants. */
+  bytes: number
   pzxid: Zxid
   /**
    * The row of the oldest child; −1 for none. The children form a circular linked list (the ring)

@@ -20,6 +20,8 @@ export interface Growth extends StateSize {
   readonly isTemporary?: boolean
   /** True if the write deletes a znode that is not ephemeral. */
   readonly isReplacing?: boolean
+  /** True for the deletion of a kept result by the leader. */
+  readonly isEviction?: boolean
 }
 
 /** The part of the leader's overlay (leader/overlay.ts) on which the growth by a write depends. */
@@ -85,9 +87,10 @@ export class ProposedSize {
   readonly #tree: StateSize
   readonly #limit: StateLimit | undefined
   /** The growth by each proposed write that changes the size, oldest first. */
-  readonly #writes = new Fifo<{ readonly zxid: Zxid; readonly growth: StateSize }>()
+  readonly #writes = new Fifo<{ readonly zxid: Zxid; readonly growth: Growth }>()
   #bytes = 0
   #dataBytes = 0
+  #evictedBytes = 0
   /**
    * The size at which the reserve began; `undefined` while writes fit. It may be far above a limit
    * that has fallen.
@@ -102,6 +105,11 @@ export class ProposedSize {
   /** True if the latest write that grows the state has not fitted below the limit. */
   get isFull(): boolean {
     return this.#fullBytes !== undefined
+  }
+
+  /** The size of the results that proposed txns evict. The tree still counts them. */
+  get evictedBytes(): number {
+    return this.#evictedBytes
   }
 
   /**
@@ -126,13 +134,20 @@ export class ProposedSize {
     this.#writes.push({ zxid, growth })
     this.#bytes += growth.bytes
     this.#dataBytes += growth.dataBytes
+    if (growth.isEviction === true) this.#evictedBytes -= growth.bytes
     return undefined
   }
 
   /** Returns by how much this growth would exceed the limit; 0 if it fits. */
   missingBytesFor(growth: StateSize): number {
+    const { bytes, limitBytes } = this.after(growth)
+    return Math.max(bytes - limitBytes, 0)
+  }
+
+  /** Returns the size after this growth, and the limit for such a state. */
+  after(growth: StateSize): { readonly bytes: number; readonly limitBytes: number } {
     const size = this.#sizeAfter(growth)
-    return Math.max(size.bytes - (this.#limit?.(size) ?? Infinity), 0)
+    return { bytes: size.bytes, limitBytes: this.#limit?.(size) ?? Infinity }
   }
 
   #sizeAfter({ bytes, dataBytes }: StateSize): StateSize {
@@ -148,6 +163,7 @@ export class ProposedSize {
       const { growth } = this.#writes.shift()!
       this.#bytes -= growth.bytes
       this.#dataBytes -= growth.dataBytes
+      if (growth.isEviction === true) this.#evictedBytes += growth.bytes
     }
   }
 }

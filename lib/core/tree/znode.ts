@@ -1,11 +1,12 @@
 /**
  * One znode in memory. It caches partial hashes, so that its part of the digest is quick to update.
- * It does not know its watchers. In an overlay it is a copy that has only the number of its
- * children, not their names.
+ * It does not know its watchers. In an overlay it is a copy that has only the number and size
+ * of its children, not their names.
  *
  * The object only points at a row (rows.ts), and rows are reused and moved. So **keep no `Znode` of
  * a tree beyond the next txn**. Its stats, data and records never change, and may be kept.
  */
+// oxlint-disable max-lines -- one class gives access to all fields of a row
 import { OPEN_ACL } from '../protocol/acl.js'
 import type { Acl } from '../protocol/acl.js'
 import { nameOf } from '../protocol/path.js'
@@ -20,6 +21,7 @@ import { DivergenceError } from './divergence-error.js'
 import type { ZnodeRecord } from './record.js'
 import { FLOATS, INTEGERS, PAGE_ROWS, withValue } from './rows.js'
 import type { Family, Page, Rows, Traits } from './rows.js'
+import { ZNODE_BYTES } from './size.js'
 import type { CreateTxn, Digest } from './txn.js'
 
 // The offsets of the fields among a row's floats.
@@ -418,7 +420,7 @@ export class Znode implements DataOwner {
     else this.link(new Znode(this.rows, family.first).integer(PREVIOUS), child.row)
     this.link(child.row, family.first)
     family.names?.push(child.keptName())
-    this.countChildren(1)
+    this.countChild(child, 1)
   }
 
   /**
@@ -434,6 +436,7 @@ export class Znode implements DataOwner {
     this.link(this.integer(PREVIOUS), next)
     family.names = undefined
     family.count -= 1
+    family.bytes -= this.bytes
     parent?.dropStat()
   }
 
@@ -443,11 +446,35 @@ export class Znode implements DataOwner {
   }
 
   /**
-   * Changes only the number of children. An overlay calls it for its copies, which have no ring.
+   * Changes only the number and size of the children. An overlay calls it for its copies, which
+   * have no ring.
    */
-  countChildren(change: 1 | -1): void {
-    this.ownFamily().count += change
+  countChild(child: Znode, change: 1 | -1): void {
+    const family = this.ownFamily()
+    family.count += change
+    family.bytes += change * child.bytes
     this.dropStat()
+  }
+
+  /** Records that the data of a child has grown by `bytes`. For an overlay's copy. */
+  countChildData(bytes: number): void {
+    this.ownFamily().bytes += bytes
+  }
+
+  /** The same for a tree, from the child's side. */
+  countInParent(bytes: number): void {
+    const family = this.page.parents[this.at]
+    if (family !== undefined) family.bytes += bytes
+  }
+
+  /** The size of the children in the state, without their descendants. */
+  get childBytes(): number {
+    return this.family?.bytes ?? 0
+  }
+
+  /** The size of this znode in the state. */
+  get bytes(): number {
+    return ZNODE_BYTES + this.path.length + this.dataLength
   }
 
   /**
@@ -462,7 +489,7 @@ export class Znode implements DataOwner {
     page.families = withValue(
       page.families,
       at,
-      family && familyOf(family.created, family.pzxid, family.count),
+      family && familyOf(family.created, family.pzxid, family.count, family.bytes),
     )
     return copy
   }
@@ -514,8 +541,8 @@ export class Znode implements DataOwner {
   }
 }
 
-function familyOf(created: number, pzxid: Zxid, count = 0): Family {
-  return { created, count, pzxid, first: -1, names: undefined }
+function familyOf(created: number, pzxid: Zxid, count = 0, bytes = 0): Family {
+  return { created, count, bytes, pzxid, first: -1, names: undefined }
 }
 
 /** The znode that the txn at `zxid` creates. */

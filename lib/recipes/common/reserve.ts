@@ -39,7 +39,7 @@ export async function withReserve<T>(
 }
 
 /**
- * Like `withReserve`, but the retry may also exceed a hard quota that has a reserve
+ * Like `withReserve`, but the retry may also exceed a hard quota by its reserve
  * (core/protocol/quota-reserve.ts). This is only for writes without which a queue cannot drain, and
  * which add only temporary data.
  */

@@ -362,14 +362,13 @@ function warnOfFailure(error: unknown, { attempt, place }: QueueItem<Coordinator
 
 function checkKeepCompleted(keep: KeepCompleted | undefined): KeepCompleted | undefined {
   if (keep === undefined) return undefined
-  checkObject('keepCompleted', keep, { count: true, age: true, evict: true })
-  const { count = COMPLETED_MAX, age, evict } = keep
-  checkBoolean('keepCompleted.evict', evict)
-  if (keep.count === undefined && age === undefined && evict !== true)
+  checkObject('keepCompleted', keep, { count: true, age: true })
+  const { count = COMPLETED_MAX, age } = keep
+  if (keep.count === undefined && age === undefined)
     throw badArguments("option 'keepCompleted' needs a 'count' or an 'age', but has neither")
   checkInteger('keepCompleted.count', count, COMPLETED_MAX, 1)
   if (age !== undefined) checkDuration('keepCompleted.age', age, 0, DELAY_MS_MAX)
-  return { count, age, evict }
+  return { count, age }
 }
 
 function checkObject<Value>(name: string, value: Value, fields: NoInfer<OptionSet<Value>>): void {

@@ -289,8 +289,7 @@ test('a large state causes one warning at 80 %, and another only after it was be
   )
   t.deepEqual(seen.at(-1), [
     'the state of the replica in /d has 8.26 MiB, and this process has a limit of 10 MiB. A leader refuses writes that grow the state past its limit. ' +
-      'Delete znodes that you no longer need, or give every member more memory. The limit follows from the heap and the container, unless the option `maxStateBytes` sets it. ' +
-      'Job results are deleted to make space if they were stored with `keepCompleted: { evict: true }`',
+      'Delete znodes that you no longer need, or give every member more memory. The limit follows from the heap and the container, unless the option `maxStateBytes` sets it',
   ])
 })
 

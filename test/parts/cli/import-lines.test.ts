@@ -41,7 +41,7 @@ test('a wrong line of an export is named with its place and its fault', async (t
     [{ sequence: 0.5 }, `"sequence" ${natural} 0.5`],
     [{ due: '1' }, `"due" ${natural} "1"`],
     [{ quota: [] }, 'expected an object in braces, found an array'],
-    [{ quota: { reserve: 1 } }, '"reserve" must be true or false, not 1'],
+    [{ quota: { enforced: 1 } }, '"enforced" must be true or false, not 1'],
     [{ quota: null }, 'expected an object in braces, found null'],
     [{ quota: { hardBytes: -1 } }, `"hardBytes" ${natural} -1`],
     [

@@ -70,7 +70,7 @@ async function fill(zk: Session): Promise<void> {
     await zk.setData(`/app/${name}`, 'changed')
     for (const each of [acl.open, list]) await zk.setACL(`/app/${name}`, each)
   }
-  await zk.setQuota('/app/queue', { hardCount: 3, bytes: 100, reserve: true })
+  await zk.setQuota('/app/queue', { hardCount: 3, bytes: 100 })
 }
 
 test.serial('a copy has the same counters, versions, kinds, ACLs and quotas', async (t) => {
@@ -78,7 +78,7 @@ test.serial('a copy has the same counters, versions, kinds, ACLs and quotas', as
   await fill(zk)
   const file = await must(t, ['export', ...dir, '/app'])
   const lines = new Map((jsonOf(file) as { path: string }[]).map((line) => [line.path, line]))
-  const quota = { bytes: 100, hardCount: 3, reserve: true, enforced: true }
+  const quota = { bytes: 100, hardCount: 3, enforced: true }
   t.like(lines.get('/queue'), { version: 1100, sequence: 1200, quota })
   t.like(lines.get('/read'), { version: 1, aclVersion: 2, sequence: 2, acl: ['world:anyone:r'] })
   t.like(lines.get('/made'), { scaffold: true })

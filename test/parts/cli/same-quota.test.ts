@@ -11,5 +11,4 @@ test('an import finds its quota if the limits match, and the enforcement does or
   t.deepEqual(matches(undefined), [false, true, true])
   for (const found of [undefined, { count: 2 }, { hardCount: 1 }, { count: 1, bytes: 1 }])
     t.false(isSameQuota({ count: 1 }, found))
-  t.false(isSameQuota({ count: 1, reserve: true }, { count: 1 }))
 })

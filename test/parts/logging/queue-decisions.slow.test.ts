@@ -3,6 +3,7 @@ import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { op } from '../../../lib/index.js'
 import { bury, fail, oneVoter, permit, work } from '../recipes/queue/small-state.js'
+import { useUpReserve } from '../recipes/queue/used-reserve.js'
 import { logged } from './support.js'
 
 async function start(t: ExecutionContext) {
@@ -172,7 +173,10 @@ test.serial('a worker logs the crashes of its jobs and the errors that stop it',
   await world.advance(200)
   await stop()
   for (const text of ['first', 'second']) await queue.put(text)
+  // Each later deletion would free a part of the reserve.
+  await world.advance(10_000)
   await zk.setQuota('/q', { hardCount: 1 })
+  await useUpReserve(zk, '/q')
   await t.throwsAsync(queue.consume(fail))
   for (const text of [
     "job 'a' is given up: 1 process has died while processing this item",

@@ -1,4 +1,4 @@
-// Results with `evict` give way to newer writes, and a full state shortens no retry delay.
+// Kept results give way to newer writes, and a full state shortens no retry delay.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { acl, open } from '../../../lib/index.js'
@@ -21,7 +21,7 @@ async function start(t: ExecutionContext) {
   const keep = async (queues: string, pauseMs = 2000): Promise<() => Promise<string>> => {
     for (const [id, name] of Array.from(queues).entries()) {
       const queue = shared.queue(name)
-      await using _ = queue.work(() => text(100_000), { keepCompleted: { evict: true } })
+      await using _ = queue.work(() => text(100_000), { keepCompleted: { count: 1000 } })
       await Promise.all([queue.put(0, { id: `${id}` }), queue.result(`${id}`)])
       await world.advance(pauseMs)
     }
@@ -69,29 +69,6 @@ test('results that are too young for an eviction leave space for other writes', 
   const { zk, keep } = await start(t)
   await t.throwsAsync(keep('abcdefghij', 0), { message: /three quarters full/ })
   await zk.create('/new', text(150_000))
-})
-
-test('only results with `evict` are evicted, whatever the others contain', async (t) => {
-  const { shared, keep, fill } = await start(t)
-  const queues = [shared.queue('a'), shared.queue('b')]
-  for (const [at, queue] of queues.entries()) {
-    await queue.put(0, { id: 'old' })
-    const createdAt = (await queue.get('old'))?.createdAt?.getTime()
-    await using _ = queue.work(() => ({ evict: true, createdAt, text: text(200_000) }), {
-      keepCompleted: { count: 9, evict: at === 0 ? undefined : false },
-    })
-    await queue.result('old')
-  }
-  await shared.queue('a').put(0, { id: 'new' })
-  const worker = shared.queue('a').work(() => 1, { keepCompleted: { evict: true } })
-  await shared.queue('a').result('new')
-  await worker.stop()
-  const kept = await keep('cde')
-  await Promise.all(Array.from({ length: 40 }, fill))
-  t.is(await kept(), '---')
-  await t.throwsAsync(shared.queue('a').result('new'), { code: 'NO_RESULT' })
-  for (const queue of queues) t.truthy(await queue.result('old'))
-  await t.throwsAsync(shared.queue('a').put(0), { ...FULL, message: /evict: true/ })
 })
 
 test('a quota evicts no result', async (t) => {
@@ -264,15 +241,12 @@ test('the retry delays of many queues leave the reserve to 1,000 dead letters', 
 
 // The budget of the heap belongs to the thread.
 test.serial(
-  'a store that needs the heap evicts the oldest results with `evict`, and a cache does not',
+  'a store that needs the heap evicts the oldest results, and a cache does not',
   async (t) => {
     const { world, shared, zk } = await start(t)
-    const lasting = shared.queue('lasting')
-    lasting.work(() => 1, { keepCompleted: { count: 1 } })
-    await Promise.all([lasting.put(0, { id: 'a' }), lasting.result('a')])
     const queues = [shared.queue('a'), shared.queue('b')]
     for (const queue of queues) {
-      await using _ = queue.work(() => 1, { concurrency: 100, keepCompleted: { evict: true } })
+      await using _ = queue.work(() => 1, { concurrency: 100, keepCompleted: { count: 1000 } })
       await Promise.all(Array.from({ length: 400 }, (_item, id) => queue.put(0, { id: `${id}` })))
       await queue.result('399')
     }
@@ -294,6 +268,5 @@ test.serial(
     }
     await t.throwsAsync(addCarts, FULL)
     t.deepEqual(kept(), [400 - 256, 400 - 256])
-    t.is(await lasting.result('a'), 1)
   },
 )

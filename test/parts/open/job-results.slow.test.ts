@@ -248,7 +248,7 @@ test('unbounded retention and other invalid arguments are refused', async (t) =>
     { count: 0 },
     { count: Infinity },
     { age: Infinity },
-    { evict: false },
+    { count: 1, evict: true },
     { max: 1 },
   ])
     t.throws(() => queue.work(forever, { keepCompleted: keep as never }), refusal)

@@ -42,32 +42,6 @@ test('quotas have the format of ZooKeeper’s tools', async (t) => {
   t.like(await session.getQuota('/c'), { count: 5, used: { count: 1, bytes: 0 } })
 })
 
-test('a quota has a reserve from `reserve: true` until `reserve: false`', async (t) => {
-  const { session } = await openScene()
-  await session.create('/a')
-  const text = 'count=-1,bytes=-1=;byteHardLimit=-1;countHardLimit=5'
-  for (const [limits, hasReserve] of [
-    [{ hardCount: 5 }, false],
-    [{ reserve: true }, true],
-    [{ hardCount: 5, reserve: undefined }, true],
-    [{ reserve: false }, false],
-  ] as const) {
-    await session.setQuota('/a', limits)
-    t.deepEqual(await session.getQuota('/a'), {
-      hardCount: 5,
-      ...(hasReserve && { reserve: true }),
-      used: { count: 1, bytes: 0 },
-    })
-    const { data } = session.getDataSync('/zookeeper/quota/a/zookeeper_limits')
-    t.is(String(data), hasReserve ? `${text};reserve=1` : text)
-  }
-  // @ts-expect-error -- a program without types can pass a number
-  await t.throwsAsync(session.setQuota('/a', { reserve: 1 }), {
-    code: 'BAD_ARGUMENTS',
-    message: /option 'reserve' must be .*, not 1/,
-  })
-})
-
 test('a hard limit refuses with QUOTA_EXCEEDED, a soft one does not', async (t) => {
   const { session } = await openScene()
   await session.create('/hard')

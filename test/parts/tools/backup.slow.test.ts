@@ -101,7 +101,7 @@ test('a restored ensemble has every persistent znode unchanged, and no sessions 
   await zk.create('/open/n-', '', { sequential: true })
   await zk.create('/container', '', { container: true })
   await zk.create('/short', '', { ttl: 3_600_000 })
-  await zk.setQuota('/open', { hardCount: 3, reserve: true })
+  await zk.setQuota('/open', { hardCount: 3 })
   await backup(zk, path(dir, 'file'))
   const paths = ['/a', '/open', '/open/n-0000000001', '/container', '/short']
   const before = paths.map((each) => zk.getDataSync(each))
@@ -122,7 +122,7 @@ test('a restored ensemble has every persistent znode unchanged, and no sessions 
   t.is(await copy.create('/open/n-', '', { sequential: true }), '/open/n-0000000002')
   // New fencing tokens are greater than all old ones.
   t.true(copy.existsSync('/open/n-0000000002')!.czxid > lastZxid)
-  t.like(await copy.getQuota('/open'), { hardCount: 3, reserve: true })
+  t.like(await copy.getQuota('/open'), { hardCount: 3 })
   await t.throwsAsync(copy.create('/open/more'), { code: 'QUOTA_EXCEEDED' })
   await t.throwsAsync(copy.setData('/a', 'no'), { code: 'NO_AUTH' })
   await copy.addAuth('digest', 'ann:secret')

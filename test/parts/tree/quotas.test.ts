@@ -258,7 +258,7 @@ test('a new leader counts the usage from the committed txns and its own proposed
 })
 
 test('the text of a quota has the format of ZooKeeper’s tools', (t) => {
-  const none = { count: -1, bytes: -1, countHardLimit: -1, byteHardLimit: -1, reserve: false }
+  const none = { count: -1, bytes: -1, countHardLimit: -1, byteHardLimit: -1 }
   for (const [text, limits] of [
     ['count=5,bytes=100', { count: 5, bytes: 100 }],
     ['count=5,bytes=-1', { count: 5 }],
@@ -267,7 +267,7 @@ test('the text of a quota has the format of ZooKeeper’s tools', (t) => {
       { byteHardLimit: 100, countHardLimit: 5 },
     ],
     ['count=1,bytes=2=;byteHardLimit=0', { count: 1, bytes: 2, byteHardLimit: 0 }],
-    ['count=1,bytes=2=;reserve=1', { count: 1, bytes: 2, reserve: true }],
+    ['count=1,bytes=2=;reserve=1', { count: 1, bytes: 2 }],
     ['bytes=7', { bytes: 7 }],
     ['count=,bytes=3', { bytes: 3 }],
     ['', {}],

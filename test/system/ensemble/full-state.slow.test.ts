@@ -30,6 +30,12 @@ async function allBuried(queue: SharedQueue, count: number): Promise<void> {
   }
 }
 
+/** Takes the space that the queues have left. */
+async function fillRest({ zk }: Shared): Promise<void> {
+  for (const bytes of [100_000, 10_000, 0])
+    while (await zk.create('/n', Buffer.alloc(bytes), { sequential: true }).catch(() => false));
+}
+
 /** No two of these have the same child of the root, except for queues that have items. */
 const USES: Record<string, (shared: Shared) => Promise<unknown>> = {
   lock: (shared) => Promise.all(['a', 'a', 'b', 'c'].map((name) => shared.lock(name, nothing))),
@@ -135,12 +141,13 @@ for (const kind of ['replica', 'client']) {
 test.serial(
   'a full queue drains although all its jobs fail, with more consumers than the reserve has capacity for',
   async (t) => {
-    const options = { maxStateBytes: 2 ** 21, timeout: 60_000, onError: nothing }
+    const options = { maxStateBytes: 3 * 2 ** 20, timeout: 60_000, onError: nothing }
     await using shared = await open({ dir: temporaryDirectory(t), ...options })
     const queue = shared.queue('mails')
     await Promise.allSettled(Array.from({ length: 4500 }, () => queue.put('a mail')))
     const { waiting } = await queue.counts()
     t.true(waiting > 2500 && waiting < 4500)
+    await fillRest(shared)
     queue.work(() => Promise.reject(LONG_ERROR), { attempts: 2, retryDelay: 1, concurrency: 2000 })
     await allBuried(queue, waiting)
     const letters = await queue.deadLetters()
@@ -164,6 +171,7 @@ test.serial(
     await using shared = await open({ dir: temporaryDirectory(t), ...options })
     const queues = Array.from({ length: 10 }, (_, n) => shared.queue(`${n}`))
     await Promise.allSettled(Array.from({ length: 4500 }, (_, n) => queues[n % 10]!.put('a mail')))
+    await fillRest(shared)
     let kept = 0
     for (const queue of queues) {
       const { waiting } = await queue.counts()

@@ -81,9 +81,6 @@ for (const target of targets(test)) {
     await zk.setQuota('/a', { hardCount: 2 })
     t.deepEqual(await zk.getQuota('/a'), { hardCount: 2, used: { count: 2, bytes: 3 } })
     await t.throwsAsync(zk.create('/a/c'), { code: 'QUOTA_EXCEEDED' })
-    await zk.setQuota('/a', { reserve: true })
-    t.like(await zk.getQuota('/a'), { hardCount: 2, reserve: true })
-    await t.throwsAsync(zk.create('/a/c'), { code: 'QUOTA_EXCEEDED' })
     const reads = [op.getChildren('/a'), op.getData('/a/b', { encoding: 'utf8' }), op.getData('/x')]
     t.like(await zk.multiRead(reads), [
       { children: ['b'], stat: { numChildren: 1 } },

@@ -30,7 +30,7 @@ const client = await open({ ...options, connect: `127.0.0.1:${gateway.port}` })
 const users = Array.from({ length: QUEUES }, (_, at) => {
   const shared = at % 2 === 0 ? server : client
   const queue = shared.queue<number>(`type-${at}`).withResults<string>()
-  queue.work((length) => 'x'.repeat(length), { keepCompleted: { age: 3_600_000, evict: true } })
+  queue.work((length) => 'x'.repeat(length), { keepCompleted: { age: 3_600_000 } })
   return { queue, logins: shared.store('logins', { ttl: 120_000 }) }
 })
 

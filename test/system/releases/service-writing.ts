@@ -99,7 +99,7 @@ export class Writer {
     await zk.create('/app/znodes/ephemeral', '', { ephemeral: true })
     await zk.delete(await zk.create('/app/znodes/n-', '', { sequential: true }))
     await zk.create('/app/znodes/n-', '', { sequential: true })
-    const reserve = this.#has('0.9.0') && { reserve: true }
+    const reserve = this.#release.version === '0.9.0' && { reserve: true }
     await zk.setQuota('/app/znodes', { count: 50, hardBytes: 100_000, ...reserve })
   }
 
@@ -198,7 +198,8 @@ export class Writer {
 
   async #writeOutcomes(): Promise<void> {
     const reports = this.#queue('reports')
-    const keepCompleted = { count: 10, ...(this.#has('0.7.0') && { evict: true }) }
+    const hasEvict = ['0.7.0', '0.8.0', '0.9.0'].includes(this.#release.version)
+    const keepCompleted = { count: 10, ...(hasEvict && { evict: true }) }
     void reports.withResults().consume(
       (data, item) => {
         if (String(data) === 'april' && item.attempt === 1) throw failure('not yet')

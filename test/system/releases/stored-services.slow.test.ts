@@ -100,7 +100,10 @@ for (const version of readdirSync(STORED)) {
     export: exported,
     open,
     ...forms
-  } = JSON.parse(readFileSync(pathOf(folder, 'expected.json'), 'utf8')) as Expected
+  } = JSON.parse(readFileSync(pathOf(folder, 'expected.json'), 'utf8'), (name, value) =>
+    // 0.9.0 has reported whether a quota has a reserve, which now all have.
+    name === 'reserve' ? undefined : value,
+  ) as Expected
 
   const check = async (t: ExecutionContext, zk: main.Session, expected: Expected[string]) => {
     await awaitExpiry(zk)

@@ -58,7 +58,7 @@ async function fillStore(session: Coordinator, path: string): Promise<void> {
 async function fill(zk: Session): Promise<void> {
   await zk.create('/app')
   await fillStore(zk, '/app/store')
-  await zk.setQuota('/app/store', { hardCount: 10_000, reserve: true })
+  await zk.setQuota('/app/store', { hardCount: 10_000 })
   await new KeyvStore(zk, '/app/cache').set('k'.repeat(2000), 'under a long key')
 
   const jobs = new Queue(zk, '/app/jobs')
@@ -74,7 +74,7 @@ async function fill(zk: Session): Promise<void> {
 
   const reports = new Queue(zk, '/app/reports').withResults()
   void reports.consume((_, item) => (item.progress(100), { pages: 3 }), {
-    keepCompleted: { count: 1, evict: true },
+    keepCompleted: { count: 1 },
   })
   await reports.put('march', { id: 'done' })
   await reports.result('done')

@@ -14,7 +14,7 @@ import { ZooKeeperError } from '../../../core/protocol/zookeeper-error.js'
 import { NO_LIMITS, parseLimits } from '../../../core/tree/quotas.js'
 import { QUOTA_PATH } from '../../../core/tree/system-nodes.js'
 import type { Znode } from '../../../core/tree/znode.js'
-import { badArguments, checkBoolean, checkOptions, describe } from '../../api/arguments.js'
+import { badArguments, checkOptions, describe } from '../../api/arguments.js'
 import { namesOf } from '../../../core/base/option-set.js'
 import type { OptionSet } from '../../../core/base/option-set.js'
 import { nothing } from '../../api/outcome.js'
@@ -23,8 +23,9 @@ import { Namespace } from './namespace.js'
 
 /**
  * The limits of a subtree, for `setQuota`. A soft limit is only displayed. A hard limit rejects
- * every write that would exceed it with `QUOTA_EXCEEDED`. Each limit is a non-negative integer, or
- * −1 to remove it. An omitted limit keeps its value.
+ * every write that would exceed it with `QUOTA_EXCEEDED`, except the few with which workers empty a
+ * queue. Each limit is a non-negative integer, or −1 to remove it. An omitted limit keeps its
+ * value.
  */
 export interface QuotaLimits {
   /** Soft limit on the number of znodes, including the znode with the quota. It is not enforced. */
@@ -40,20 +41,6 @@ export interface QuotaLimits {
    * Hard limit on the bytes of data in the subtree. Writes beyond it reject with `QUOTA_EXCEEDED`.
    */
   readonly hardBytes?: number | undefined
-  /**
-   * Lets the workers of queues exceed the hard limits by a reserve of 1,000 znodes and 64 KiB, so
-   * that they can empty a queue although the quota is full. If you omit the option, it keeps its
-   * value. `getQuota` reports it only if it is true.
-   *
-   * The hard limits are then no longer exact. While the usage is above a limit, even a multi that
-   * replaces one znode with another rejects with `QUOTA_EXCEEDED`. Any client that may write in the
-   * subtree can use the reserve too, and each new leader grants it again.
-   *
-   * Apache ZooKeeper ignores the option.
-   *
-   * @default false
-   */
-  readonly reserve?: boolean | undefined
 }
 
 /** The result of `getQuota`: the limits that are set, and the current usage. */
@@ -88,9 +75,8 @@ const OPTIONS: OptionSet<QuotaLimits> = {
   bytes: true,
   hardCount: true,
   hardBytes: true,
-  reserve: true,
 }
-const NAMES = namesOf(OPTIONS).filter((name) => name !== 'reserve')
+const NAMES = namesOf(OPTIONS)
 const FIELDS = {
   count: 'count',
   bytes: 'bytes',
@@ -136,16 +122,14 @@ export function limitsOfData(data: Uint8Array | undefined): QuotaLimits {
 /** Returns the data of a `zookeeper_limits` znode. */
 export function dataOfLimits(limits: QuotaLimits): Uint8Array {
   const { count = -1, bytes = -1, hardCount = -1, hardBytes = -1 } = limits
-  const reserve = limits.reserve === true ? ';reserve=1' : ''
   return Buffer.from(
-    `count=${count},bytes=${bytes}=;byteHardLimit=${hardBytes};countHardLimit=${hardCount}${reserve}`,
+    `count=${count},bytes=${bytes}=;byteHardLimit=${hardBytes};countHardLimit=${hardCount}`,
   )
 }
 
 function shownLimits(limits: typeof NO_LIMITS): QuotaLimits {
   const shown: { -readonly [Name in keyof QuotaLimits]: QuotaLimits[Name] } = {}
   for (const name of NAMES) if (limits[FIELDS[name]] >= 0) shown[name] = limits[FIELDS[name]]
-  if (limits.reserve) shown.reserve = true
   return shown
 }
 
@@ -220,7 +204,6 @@ function guard(tree: QuotaZnodes): Operation {
 function settingOf(tree: QuotaZnodes, at: string, given: QuotaLimits): Operation[] {
   const limits = { ...limitsOfData(tree.get(limitsPath(at))?.data) }
   for (const name of NAMES) limits[name] = given[name] ?? limits[name]
-  limits.reserve = given.reserve ?? limits.reserve
   const data = dataOfLimits(limits)
   const operations: Operation[] = missing(tree, QUOTA_PATH + at).map((path) =>
     create(path, undefined),
@@ -322,7 +305,6 @@ function checkLimits(limits: unknown): QuotaLimits {
       `option '${name}' must be a non-negative integer, or −1 for no limit, not ${describe(value)}`,
     )
   }
-  checkBoolean('reserve', given.reserve)
-  if (namesOf(OPTIONS).some((name) => given[name] !== undefined)) return { ...limits }
+  if (NAMES.some((name) => given[name] !== undefined)) return { ...limits }
   throw badArguments(`a quota needs at least one of ${NAMES.join(', ')}`)
 }

@@ -9,6 +9,7 @@ import { Fifo } from '../../base/fifo.js'
 import { TransientMap } from '../../base/transient.js'
 import { OPEN_ACL } from '../../protocol/acl.js'
 import type { Acl } from '../../protocol/acl.js'
+import { parentOf } from '../../protocol/path.js'
 import type { SessionId, SessionOrigin } from '../../protocol/request.js'
 import type { Zxid } from '../../protocol/zxid.js'
 import { isOpen } from '../access.js'
@@ -235,7 +236,7 @@ export class Overlay implements Store {
 
   insert(path: string, znode: Znode, _parentPath: string, parent: Znode): void {
     this.#set(path, znode)
-    parent.countChildren(1)
+    parent.countChild(znode, 1)
     this.quotas.count(path, 1, znode.dataLength)
     if (setsQuota(path)) this.quotas.limit(path, znode.data, this.#usageOf)
     if (znode.owner === 0) return
@@ -247,7 +248,7 @@ export class Overlay implements Store {
 
   remove(path: string, znode: Znode, _parentPath: string, parent: Znode): void {
     if (!this.#znodes.has(path)) znode.prove(path, this.tree.lastZxid)
-    parent.countChildren(-1)
+    parent.countChild(znode, -1)
     this.quotas.count(path, -1, -znode.dataLength)
     this.quotas.unlimit(path)
     this.#countEphemeral(znode.owner, -path.length)
@@ -276,6 +277,9 @@ export class Overlay implements Store {
   }
 
   dataChanged(path: string, znode: Znode, bytes: number): void {
+    // A busy parent keeps its copy for long, so its sum must not drift.
+    if (bytes !== 0 && this.#znodes.has(parentOf(path)))
+      this.change(parentOf(path))?.countChildData(bytes)
     if (this.quotas.all.size === 0) return
     this.quotas.count(path, 0, bytes)
     this.quotas.limit(path, znode.data, this.#usageOf)

@@ -38,7 +38,7 @@ const CHECKED: OperationTxn = Object.freeze({ kind: 'check' })
 type Auth = readonly Identity[] | undefined
 
 /**
- * @param usesReserve True if the caller charges the operation to the quotas that have a reserve.
+ * @param usesReserve True if the caller charges the operation to the reserves of the quotas.
  *   Only the other quotas are then checked here.
  * @returns The txn of the operation, or the code of its error.
  */
@@ -85,7 +85,8 @@ function prepareCreate(
   if (overlay.get(path) !== undefined) return 'NODE_EXISTS'
   if (parent.owner !== 0) return 'NO_CHILDREN_FOR_EPHEMERALS'
   if (!isQuotaData(path, data)) return 'BAD_ARGUMENTS'
-  if (isOverQuota(overlay, path, 1, data?.length ?? 0, auth, usesReserve)) return 'QUOTA_EXCEEDED'
+  if (!usesReserve && isOverQuota(overlay, path, 1, data?.length ?? 0, auth))
+    return 'QUOTA_EXCEEDED'
   const owner = ephemeral ? session : 0
   if (owner !== 0 && overlay.ephemeralBytesOf(owner) + path.length > EPHEMERAL_BYTES_MAX)
     return 'QUOTA_EXCEEDED'
@@ -130,7 +131,7 @@ function prepareSetData(
   if (!isQuotaData(path, data)) return 'BAD_ARGUMENTS'
   const bytes = (data?.length ?? 0) - znode.dataLength
   // The quota is checked before the version, as in ZooKeeper.
-  if (isOverQuota(overlay, path, 0, bytes, auth, usesReserve)) return 'QUOTA_EXCEEDED'
+  if (!usesReserve && isOverQuota(overlay, path, 0, bytes, auth)) return 'QUOTA_EXCEEDED'
   if (!isVersion(operation.version, znode.version)) return 'BAD_VERSION'
   return { kind: 'setData', path, data, version: nextVersion(znode.version) }
 }
@@ -175,11 +176,8 @@ function isOverQuota(
   count: number,
   bytes: number,
   auth: Auth,
-  usesReserve: boolean,
 ): boolean {
-  const { quotas } = overlay
-  const all = quotas.exceeded(path, count, bytes)
-  const exceeded = usesReserve ? all.filter((root) => !quotas.get(root)?.limits.reserve) : all
+  const exceeded = overlay.quotas.exceeded(path, count, bytes)
   const isExempt = auth?.some(({ scheme }) => scheme === QUOTA_EXEMPT.scheme) === true
   return isExempt ? exceeded.some((root) => isSetBySession(overlay, root)) : exceeded.length > 0
 }

@@ -1,7 +1,7 @@
 /**
- * Lets workers empty a queue whose hard quota is full, if the quota has a reserve. The leader
- * decides that, so workers ask without reading the quota. They ask only if no job could start or
- * end otherwise, because a usage above the limit also refuses puts, errors and results.
+ * Lets workers empty a queue whose hard quota is full. They ask for the quota's reserve only if no
+ * job could start or end otherwise, because a usage above the limit also refuses puts, errors and
+ * results.
  */
 import { codeOf, reasonOf } from '../../../core/base/kind.js'
 import { joinPath } from '../../../core/protocol/path.js'
@@ -11,8 +11,7 @@ import { op } from '../../../app/api/op.js'
 import type { Op } from '../../../app/api/op.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import type { Results } from '../../common/batches.js'
-import { failedOp, rewrite } from '../../common/multis.js'
-import { withParents } from '../../common/parents.js'
+import { rewrite } from '../../common/multis.js'
 import { fetchStat } from '../../common/reads.js'
 import { withQuotaReserve } from '../../common/reserve.js'
 import { COMPLETED } from '../znodes/outcome-format.js'
@@ -66,28 +65,37 @@ export async function sendLock(
 }
 
 function withAdvice(queue: string, cause: ZooKeeperError): ZooKeeperError {
-  const message = `no job of ${queue} can start, because there is no space for its lock. If a hard quota on the queue or an ancestor is full, raise it. If workers may exceed that quota, you can instead give it the option 'reserve: true' with setQuota. Apache ZooKeeper ignores that option, and hundreds of queues can use up a reserve. The refusal was: ${reasonOf(cause)}`
+  const message = `no job of ${queue} can start, because there is no space for its lock. If a hard quota on the queue or an ancestor is full, raise it. Apache ZooKeeper does not let workers exceed a quota, and elsewhere hundreds of queues can use up its reserve. The refusal was: ${reasonOf(cause)}`
   const { code, path, index, results } = cause
   return new ZooKeeperError(code, message, { path, index, results, cause })
 }
 
+/**
+ * Creates the missing folders in the same multi. Otherwise the folders of many queues could use up
+ * the reserve, and leave no space for any lock.
+ */
 async function sendReserving(
   session: Coordinator,
   ops: readonly Op[],
   reserving: readonly Op[],
   signal: AbortSignal | undefined,
 ): Promise<Results> {
-  const create = (folder: string): Promise<unknown> =>
-    session.patient
-      .multi([op.create(folder, '', implicitParentOptions()), ...reserving])
-      .catch((error: unknown) => {
-        if (codeOf(error) !== 'NODE_EXISTS') throw error
-      })
-  const results = await withParents(
-    () => () => Promise.all(foldersOf(ops).map(create)),
-    () => rewrite(session, [...ops, ...reserving], signal),
-    signal,
-    (error) => failedOp(ops, error)?.kind === 'create',
-  )
-  return results.slice(0, ops.length)
+  const folders = [...new Set(foldersOf(ops))]
+  for (;;) {
+    const stats = await Promise.all(folders.map((folder) => fetchStat(session, folder)))
+    const making = folders
+      .filter((_, at) => stats[at] === null)
+      .map((folder) => op.create(folder, '', implicitParentOptions()))
+    const all = [...making, ...ops, ...reserving]
+    try {
+      return (await rewrite(session, all, signal)).slice(making.length, -reserving.length)
+    } catch (error) {
+      if (!(error instanceof ZooKeeperError) || error.index === undefined) throw error
+      const { code, message, path } = error
+      const index = error.index - making.length
+      if (index < 0 ? code === 'NODE_EXISTS' : code === 'NO_NODE' && ops[index]?.kind === 'create')
+        continue
+      throw new ZooKeeperError(code, message, { path, index: Math.max(index, 0), cause: error })
+    }
+  }
 }

@@ -47,24 +47,18 @@ interface JobRecord {
 
 export class ResultWriter {
   readonly #queueSession: Coordinator
-  readonly #evicts: boolean
   readonly #onError: (error: unknown, item: Item) => void
   #folderKnownUntil = -Infinity
 
   /** @param queueSession The session of the `Queue`, which may resume after an expiry. */
-  constructor(
-    queueSession: Coordinator,
-    evicts: boolean,
-    onError: (error: unknown, item: Item) => void,
-  ) {
+  constructor(queueSession: Coordinator, onError: (error: unknown, item: Item) => void) {
     this.#queueSession = queueSession
-    this.#evicts = evicts
     this.#onError = onError
   }
 
   /** Serializes the result at once, because the program may change it. */
   prepare(item: Item, result: unknown): Complete {
-    const record = recordOf(item, result, this.#evicts)
+    const record = recordOf(item, result)
     return (remove) => this.#protect(item, this.#complete(item, record, remove))
   }
 
@@ -72,7 +66,7 @@ export class ResultWriter {
     this.#createFolder(item.place.claim)
     const refusal = await refusalOf(remove(record.ops))
     if (refusal !== undefined) {
-      const small = smallRecordOf(item, refusal, this.#evicts)
+      const small = smallRecordOf(item, refusal)
       if (await refusalOf(remove(small.ops))) await remove([])
     }
     const reason = record.reason ?? refusal
@@ -110,13 +104,13 @@ export class ResultWriter {
   }
 }
 
-function recordOf(item: Item, result: unknown, evicts: boolean): JobRecord {
+function recordOf(item: Item, result: unknown): JobRecord {
   const {
     claim: { session },
     stored,
   } = item.place
   const isTight = (session.access.stateBytes ?? 0) > STATE_SHARE * session.origin.stateLimitBytes()
-  const fields = { ...fieldsOf(item, evicts), ...item.progressFields() }
+  const fields = { ...fieldsOf(item), ...item.progressFields() }
   const bytesMax = isTight ? TIGHT_BYTES_MAX : payloadBytesOf(session)
   const withData = (line: Buffer): Op[] =>
     creationOf(item, line.length + stored.length > bytesMax ? line : Buffer.concat([line, stored]))
@@ -132,27 +126,30 @@ function recordOf(item: Item, result: unknown, evicts: boolean): JobRecord {
   return { ops: withData(completionLine({ ...fields, error: reason })), reason }
 }
 
-function smallRecordOf(item: Item, reason: string, evicts: boolean): JobRecord {
-  const line = completionLine({ ...fieldsOf(item, evicts), error: reason })
+function smallRecordOf(item: Item, reason: string): JobRecord {
+  const line = completionLine({ ...fieldsOf(item), error: reason })
   return { ops: creationOf(item, line), reason }
 }
 
-function fieldsOf({ place, attempt }: Item, evicts: boolean): Parameters<typeof completionLine>[0] {
+function fieldsOf({ place, attempt }: Item): Parameters<typeof completionLine>[0] {
   const { claim, metadata, marker, stat, lockedAt } = place
   const createdAt = createdAtOf(claim.item, marker ?? stat)
   return {
-    // The leader reads only the start of the line, which no result or value can imitate.
-    ...(evicts && { evict: true, createdAt }),
+    // By this beginning, the leader recognizes a result without searching the line.
+    evict: true,
+    createdAt,
     ...idAndKeyOf(claim.item, metadata),
     priority: claim.item.priority,
     attempts: attempt,
-    createdAt,
     startedAt: lockedAt,
   }
 }
 
 function creationOf({ place: { claim, marker, stat } }: Item, data: Buffer): Op[] {
-  return [op.create(completedPath(claim.queue, claim.item.idMarker, marker ?? stat), data)]
+  const first = marker ?? stat
+  // The leader evicts only a result whose name has the `createdAt` of its record.
+  const identity = { ctime: createdAtOf(claim.item, first), czxid: first.czxid }
+  return [op.create(completedPath(claim.queue, claim.item.idMarker, identity), data)]
 }
 
 /** Resolves with the reason if the record may have failed the write, and otherwise like it. */

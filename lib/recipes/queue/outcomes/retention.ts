@@ -40,9 +40,11 @@ export interface KeepDead {
 }
 
 /**
- * The retention of completed jobs, with a `count`, an `age` or `evict`. A job is deleted soon after
- * it exceeds a bound, or if the queue's completed jobs take more than a quarter of the state's
- * limit.
+ * The retention of completed jobs, with a `count` or an `age`. A job is deleted soon after it
+ * exceeds a bound, or if the queue's completed jobs take more than a quarter of the state's limit.
+ *
+ * The bounds are no promise. If the state or a store has no space for new data, the oldest
+ * completed jobs of all queues are deleted first.
  */
 export interface KeepCompleted {
   /**
@@ -53,13 +55,6 @@ export interface KeepCompleted {
   readonly count?: number | undefined
   /** The time in ms for which a job is kept, up to 3,650 days. By default there is no limit. */
   readonly age?: number | undefined
-  /**
-   * Lets the jobs that this worker completes give way to newer data: if the state or a store has no
-   * space for a write, the oldest such jobs of all queues are deleted, whatever their bounds.
-   *
-   * @default false
-   */
-  readonly evict?: boolean | undefined
 }
 
 /**

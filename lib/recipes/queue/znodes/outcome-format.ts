@@ -40,8 +40,8 @@ export interface StoredProgress {
 /** The first line of a completed job's znode, as JSON. The job's data follows that line. */
 export interface Completion extends StoredProgress {
   /**
-   * A job may be evicted if its line begins with this field and `createdAt`
-   * (core/tree/kept-results.ts).
+   * A line begins with this field and `createdAt`, or else has `createdAt` just before `startedAt`.
+   * The leader recognizes both forms, and evicts such jobs (core/tree/kept-results.ts).
    */
   readonly evict?: boolean | undefined
   readonly id?: string | undefined

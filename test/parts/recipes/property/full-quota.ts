@@ -1,4 +1,4 @@
-/** The property of queues below a full hard quota that has a reserve. */
+/** The property of queues below a full hard quota. */
 import type { Random } from '../../../../lib/core/base/random.js'
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
 import { op } from '../../../../lib/index.js'
@@ -57,7 +57,7 @@ export const fullQuotaProperty: Property<Coordinator> = {
           for (const path of QUEUES) await session.createPath(`${path}/other`, 'other data')
           await putJobs(session, trial.dice, jobs)
         }
-        for (const root of roots) await session.setQuota(root, { ...limits, reserve: true })
+        for (const root of roots) await session.setQuota(root, limits)
         state = 'full'
       } finally {
         if (state !== 'full') state = 'empty'

@@ -10,7 +10,7 @@ const QUEUES = 8
 /** Too large for a state that is three quarters full. */
 const RESULT = 'x'.repeat(12_000)
 
-/** Results with `evict` cause no refusal, and only the oldest ones of all queues are evicted. */
+/** Kept results cause no refusal, and only the oldest ones of all queues are evicted. */
 export const evictionProperty: Property<Coordinator> = {
   name: 'queue-eviction',
   clients: true,
@@ -41,7 +41,7 @@ export const evictionProperty: Property<Coordinator> = {
           await consumeDuring(
             queue,
             () => RESULT as never,
-            { deaths: Infinity, keepCompleted: { evict: true } },
+            { deaths: Infinity, keepCompleted: { count: 100_000 } },
             () => complete(user.session, queue, id).catch(unless('CONNECTION_LOSS')),
           ).finally(() => queue.close())
           user.achieved += 1

@@ -102,16 +102,12 @@ test("a queue's invalid argument is refused with its name, its rule and its valu
       () => consume({ keepDead: null }),
     ],
     [
-      "option 'keepCompleted' must be an object { count, age, evict }, not 1",
+      "option 'keepCompleted' must be an object { count, age }, not 1",
       () => consume({ keepCompleted: 1 }),
     ],
     [
       "option 'keepCompleted' needs a 'count' or an 'age', but has neither",
       () => consume({ keepCompleted: {} }),
-    ],
-    [
-      "option 'keepCompleted.evict' must be a boolean, not 1",
-      () => consume({ keepCompleted: { evict: 1 } }),
     ],
     ['too many arguments: a queue has no options', () => Reflect.construct(Queue, [zk, '/q', {}])],
     ["option 'running' must be a boolean, not 1", () => queue.cancel('a', { running: ONE })],

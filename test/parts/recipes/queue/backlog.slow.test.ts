@@ -260,26 +260,13 @@ test('the errors of failed items take no space below a quota', async (t) => {
   await t.notThrowsAsync(queue.put('x'.repeat(4000)))
 })
 
-test('a consumer ends when a quota leaves no space for any lock', async (t) => {
-  const { world, sessions } = await scene(t)
-  const queue = new Queue(sessions[0], '/jobs')
-  await putMany(queue, 30)
-  const job = (data: Buffer) => world.advance(1000 + 130 * Number(data))
-  let code: unknown
-  void codeOf(queue.consume(job, { concurrency: 4 })).then((found) => (code = found))
-  await world.advance(500)
-  await sessions[0].setQuota('/jobs', { hardCount: 5 })
-  await world.advance(10_000)
-  t.is(code, 'QUOTA_EXCEEDED')
-})
-
-test('a consumer goes on when a quota with a reserve is lowered below the usage', async (t) => {
+test('a consumer goes on when a quota is lowered below the usage', async (t) => {
   const { world, sessions } = await scene(t)
   await putMany(new Queue(sessions[0], '/jobs'), 30)
   const job = (data: Buffer) => world.advance(1000 + 130 * Number(data))
   consume(sessions[0], job, { concurrency: 4 })
   await world.advance(500)
-  await sessions[0].setQuota('/jobs', { hardCount: 5, reserve: true })
+  await sessions[0].setQuota('/jobs', { hardCount: 5 })
   await world.advance(100_000)
   t.deepEqual(itemNamesIn(sessions[0], '/jobs'), [])
 })

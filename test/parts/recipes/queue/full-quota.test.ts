@@ -1,11 +1,13 @@
-// A hard quota is exact. With `reserve`, workers empty a queue although the quota is full.
+// Workers empty a queue although its hard quota is full. For all other writes, the quota is exact.
 import test from 'ava'
 import { QUOTA_RESERVE_BYTES, QUOTA_RESERVE_COUNT } from '../../../../lib/core/base/limits.js'
-import { op } from '../../../../lib/index.js'
+import { op, open } from '../../../../lib/index.js'
 import type { Coordinator } from '../../../../lib/index.js'
 import { withQuotaReserve, withReserve } from '../../../../lib/recipes/common/reserve.js'
+import { Lock } from '../../../../lib/recipes/index.js'
 import type { Queue } from '../../../../lib/recipes/index.js'
 import { clientOf, fail, oneVoter, work } from './small-state.js'
+import { useUpReserve } from './used-reserve.js'
 import { PersistentQueue } from './item-kinds.js'
 
 const code = 'QUOTA_EXCEEDED'
@@ -23,7 +25,7 @@ for (const kind of ['replica', 'client'])
     test(`a ${kind} empties a queue that has filled ${Object.keys(limits).join()}`, async (t) => {
       const { world, zk } = await oneVoter(t)
       await zk.create('/q', '')
-      await zk.setQuota('/q', { ...limits, reserve: true })
+      await zk.setQuota('/q', limits)
       const queue = new PersistentQueue(kind === 'client' ? await clientOf(world) : zk, '/q')
       t.is(await putAll(queue), fitting)
       await (await queue.takeLocked()).done()
@@ -37,16 +39,16 @@ for (const kind of ['replica', 'client'])
 test('a queue runs one job at a time in the reserve of a quota', async (t) => {
   const { world, zk, queue } = await oneVoter(t)
   for (const text of 'abcde') await queue.put(text)
-  await zk.setQuota('/q', { hardCount: 1, reserve: true })
+  await zk.setQuota('/q', { hardCount: 1 })
   work(queue, () => world.advance(1000), { concurrency: 5 })
   await world.advance(500)
   t.like(await queue.counts(), { waiting: 4, running: 1 })
 })
 
-test('cancel and clear remove jobs under a full quota with a reserve', async (t) => {
+test('cancel and clear remove jobs under a full quota', async (t) => {
   const { zk, queue } = await oneVoter(t)
   for (const id of 'abc') await queue.put('', { id })
-  await zk.setQuota('/q', { hardCount: 1, reserve: true })
+  await zk.setQuota('/q', { hardCount: 1 })
   t.true(await queue.cancel('a'))
   t.is(await queue.clear('waiting'), 2)
 })
@@ -54,7 +56,7 @@ test('cancel and clear remove jobs under a full quota with a reserve', async (t)
 test('completed jobs do not take a full quota from the producers for good', async (t) => {
   const { world, zk, queue } = await oneVoter(t)
   await zk.create('/q', '')
-  await zk.setQuota('/q', { hardCount: 20, reserve: true })
+  await zk.setQuota('/q', { hardCount: 20 })
   work(queue, () => 1, { keepCompleted: { count: 100 }, attempts: 2, onError: () => undefined })
   for (let round = 0; round < 30; round++) {
     await t.notThrowsAsync(queue.put(''))
@@ -65,7 +67,7 @@ test('completed jobs do not take a full quota from the producers for good', asyn
 test('the reserve of a quota is bounded, begins at the usage, and is freed by deletions', async (t) => {
   const { zk } = await oneVoter(t)
   await zk.create('/a', Buffer.alloc(2 * QUOTA_RESERVE_BYTES))
-  await zk.setQuota('/a', { hardCount: 1, hardBytes: 1, reserve: true })
+  await zk.setQuota('/a', { hardCount: 1, hardBytes: 1 })
   const create = (name: string, bytes = 0, send = withQuotaReserve): Promise<unknown> =>
     send('/a', (ops) => zk.multi([op.create(`/a/${name}`, Buffer.alloc(bytes)), ...ops]))
   await t.throwsAsync(create('state', 0, withReserve), { code })
@@ -80,78 +82,54 @@ test('the reserve of a quota is bounded, begins at the usage, and is freed by de
   await t.throwsAsync(create('more'), { code })
 })
 
-for (const kind of ['replica', 'client'])
-  for (const [advice, change] of [
-    ['is raised', { hardCount: 40 }],
-    ['gets a reserve', { reserve: true }],
-  ] as const)
-    test(`a ${kind} runs no job under a full quota until the quota ${advice}`, async (t) => {
-      const { world, zk } = await oneVoter(t)
-      await zk.create('/q', '')
-      await zk.setQuota('/q', { hardCount: 20 })
-      const queue = new PersistentQueue(kind === 'client' ? await clientOf(world) : zk, '/q')
-      const count = await putAll(queue)
-      const message = /^no job of \/q can start, .* is full, raise it\. .*'reserve: true'/
-      await t.throwsAsync(queue.consume(fail), { code, message })
-      t.is((await zk.getQuota('/q'))?.used.count, 20)
-      await zk.setQuota('/q', change)
-      let done = 0
-      work(queue, () => void (done += 1))
-      await world.advance(1000)
-      t.is(done, count)
-    })
-
-test('cancel and clear do not exceed a quota without a reserve', async (t) => {
-  const { zk, queue } = await oneVoter(t)
-  for (const id of 'abc') await queue.put('', { id })
-  await zk.setQuota('/q', { hardCount: 1 })
-  await t.throwsAsync(queue.cancel('a'), { code })
-  await t.throwsAsync(queue.clear('waiting'), { code })
-  t.like(await queue.counts(), { waiting: 3 })
+test('workers empty a queue under a quota that was stored with `reserve=1`, or is nested', async (t) => {
+  const { world, zk, queue } = await oneVoter(t, '/a/q')
+  for (const text of 'abc') await queue.put(text)
+  // `setQuota` refuses nested quotas.
+  await zk.createPath('/zookeeper/quota/a/zookeeper_limits', 'countHardLimit=1;reserve=1')
+  await zk.createPath('/zookeeper/quota/a/q/zookeeper_limits', 'countHardLimit=1')
+  t.deepEqual({ ...(await zk.getQuota('/a')), used: 0 }, { hardCount: 1, used: 0 })
+  work(queue, () => undefined)
+  await world.advance(1000)
+  t.like(await queue.counts(), { waiting: 0, running: 0 })
 })
 
-test('a worker leaves an application the space to swap a znode in a full quota', async (t) => {
+test('workers empty more queues than the reserve of their quota has space for', async (t) => {
+  const { world, zk } = await oneVoter(t)
+  const shared = await open({ session: zk, onError: () => undefined })
+  const queues = Array.from({ length: 6 }, (_, at) => shared.queue(`${at}`))
+  await Promise.all(queues.map((queue) => queue.put('')))
+  await world.advance(2000)
+  await zk.setQuota('/queues', { hardCount: 1 })
+  await useUpReserve(zk, '/queues', 6)
+  let done = 0
+  for (const queue of queues) queue.work(() => void (done += 1))
+  await world.advance(10_000)
+  t.is(done, queues.length)
+})
+
+test('only workers exceed a hard quota', async (t) => {
   const { world, zk, queue } = await oneVoter(t, '/a/q')
   await queue.put('')
-  await zk.create('/a/old')
   await zk.setQuota('/a', { hardCount: (await zk.getAllChildrenNumber('/a')) + 1 })
   work(queue, () => world.advance(2000))
   await world.advance(500)
-  await t.notThrowsAsync(zk.multi([op.delete('/a/old'), op.create('/a/new')]))
+  t.like(await queue.counts(), { running: 1 })
+  await t.throwsAsync(queue.put(''), { code })
+  await t.throwsAsync(zk.create('/a/new'), { code })
+  await t.throwsAsync(zk.multi([op.create('/a/new'), op.delete('/a/new')]), { code })
+  await t.throwsAsync(new Lock(zk, '/a/lock').acquire(), { code })
 })
 
-for (const [name, limits] of [
-  ['hardCount', { hardCount: 1 }],
-  ['hardBytes', { hardBytes: 1 }],
-] as const)
-  test(`${name} is exact for a multi that asks for a reserve that the quota lacks`, async (t) => {
-    const { zk } = await oneVoter(t)
-    await zk.create('/a')
-    await zk.setQuota('/a', limits)
-    // The second multi exceeds the limit only between its operations.
-    for (const last of [[], [op.delete('/a/b')]]) {
-      const write = withQuotaReserve('/a', (ops) =>
-        zk.multi([op.create('/a/b', 'xy'), ...last, ...ops]),
-      )
-      await t.throwsAsync(write, { code })
-    }
-  })
-
-for (const [name, outer, inner, fitting] of [
-  ['an exact quota limits the reserve of a quota below it', '4', '1;reserve=1', 1],
-  ['an exact quota limits the reserve of a quota above it', '1;reserve=1', '3', 1],
-  ['nested quotas that both have a reserve admit it', '1;reserve=1', '1;reserve=1', 5],
-] as const)
-  test(name, async (t) => {
-    const { zk } = await oneVoter(t)
-    await zk.createPath('/a/b')
-    // `setQuota` refuses nested quotas.
-    await zk.createPath('/zookeeper/quota/a/zookeeper_limits', `countHardLimit=${outer}`)
-    await zk.createPath('/zookeeper/quota/a/b/zookeeper_limits', `countHardLimit=${inner}`)
-    // The znode that asks for the reserve needs space in an exact quota too.
-    for (const child of 'vwxyz')
-      await withQuotaReserve('/a/b', (ops) => zk.multi([op.create(`/a/b/${child}`), ...ops])).catch(
-        (error: unknown) => t.like(error, { code }),
-      )
-    t.is(await zk.getAllChildrenNumber('/a/b'), fitting)
-  })
+test('no job starts if the reserve of a quota is used up, until the quota is raised', async (t) => {
+  const { world, zk, queue } = await oneVoter(t)
+  await queue.put('')
+  await zk.setQuota('/q', { hardCount: 1 })
+  await useUpReserve(zk, '/q')
+  const message = /^no job of \/q can start, .* is full, raise it\./
+  await t.throwsAsync(queue.consume(fail), { code, message })
+  await zk.setQuota('/q', { hardCount: 2000 })
+  work(queue, () => undefined)
+  await world.advance(1000)
+  t.like(await queue.counts(), { waiting: 0, running: 0 })
+})

@@ -18,6 +18,8 @@ import {
   work,
 } from './small-state.js'
 import { valuesIn } from './support.js'
+import { useUpReserve } from './used-reserve.js'
+import { withQuotaReserve } from '../../../../lib/recipes/common/reserve.js'
 import { PersistentQueue } from './item-kinds.js'
 
 const code = 'QUOTA_EXCEEDED'
@@ -198,10 +200,13 @@ test('a worker without space for a lock backs off, and gives up a second after t
   await queue.put('')
   await zk.multi([op.create('/q/locks'), op.create('/q/locks/other')])
   await zk.setQuota('/q', { hardCount: 3 })
+  await useUpReserve(zk, '/q')
   const [start, zxid] = [world.now, zk.scope.state.lastZxid]
   const ended = t.throwsAsync(queue.consume(fail), { code }).then(() => world.now - start)
   await world.advance(6000)
-  await zk.delete('/q/locks/other')
+  await withQuotaReserve('/q', (ops) =>
+    zk.multi([op.delete('/q/locks/other'), op.create('/q/other'), ...ops]),
+  )
   t.is(Math.round((await ended) / 1000), 7)
   t.true(zk.scope.state.lastZxid - zxid < 100)
 })
