@@ -177,13 +177,14 @@ function delay(zk: ScriptedQueue, name: string, czxid = 1): void {
 }
 
 const probe = (name: string): string => `check items/${name}, setData items/${name}`
-const promotion = (name: string): string =>
-  `check items/${name}, delete items/${name}, create items/# sequential`
+const promotion = (name: string, putAt: number): string =>
+  `check items/${name}, delete items/${name}, create items/#t${putAt.toString(36)}- sequential`
 
 test("delays end by the leader's clock, in the order of their times and then puts", async (t) => {
   for (const isZooKeeper of [false, true]) {
     const zk = Object.assign(new ScriptedQueue(), { isZooKeeper, skewMs: -10 })
     const [gone, first, second, last] = ['#after-9-1', '#after-50-3', '#after-50-2', '#after-51-4']
+    const putAt = zk.clock.wall()
     delay(zk, last, 1)
     delay(zk, second, 3)
     delay(zk, first, 2)
@@ -191,9 +192,13 @@ test("delays end by the leader's clock, in the order of their times and then put
     t.deepEqual(await zk.remove(`items/${gone}`).sentAfter(49), [])
     t.deepEqual(await zk.sentAfter(1), [probe(first)])
     t.deepEqual(await zk.sentAfter(9), [])
-    t.deepEqual(await zk.sentAfter(1), [probe(first), promotion(first), promotion(second)])
+    t.deepEqual(await zk.sentAfter(1), [
+      probe(first),
+      promotion(first, putAt),
+      promotion(second, putAt),
+    ])
     zk.reply([], failure('CONNECTION_LOSS'))
-    t.deepEqual(await zk.sentAfter(1), [probe(last), promotion(last)])
+    t.deepEqual(await zk.sentAfter(1), [probe(last), promotion(last, putAt)])
     zk.emit('state', 'connected')
     t.deepEqual([...(await zk.sentAfter(999)), ...(await zk.sentAfter(1))], [])
     zk.reply(failure('NO_NODE'))
@@ -206,9 +211,10 @@ test('a delayed item that is made anew has only its new time, until the session 
   delay(zk, '#after-50-1')
   delay(zk, '#after-90-2')
   await zk.advance(20)
+  const putAt = zk.clock.wall()
   delay(zk, '#after-50-1', 2)
   t.deepEqual(await zk.sentAfter(49), [])
-  t.deepEqual(await zk.sentAfter(1), [probe('#after-50-1'), promotion('#after-50-1')])
+  t.deepEqual(await zk.sentAfter(1), [probe('#after-50-1'), promotion('#after-50-1', putAt)])
   zk.endReason = failure('SESSION_CLOSED')
   zk.emit('state', 'closed')
   t.deepEqual([zk.clock.timers, zk.listenerCount('state')], [0, 0])
