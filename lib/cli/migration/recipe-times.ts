@@ -121,7 +121,8 @@ function isDeadLetter(path: string): boolean {
  * compaction lock.
  */
 export function hasKeys(name: string): boolean {
-  return (parseZnodeName(name)?.role ?? 'lock') !== 'lock'
+  const parsed = parseZnodeName(name)
+  return parsed !== undefined && parsed.kind !== 'queue' && parsed.role !== 'lock'
 }
 
 /**
@@ -136,7 +137,9 @@ export function timesMissingIn(znode: ImportZnode): Set<string> {
   const created = createdIn(znode)
   const losses = new Set(created.flatMap((child) => timeMissingIn(child) ?? []))
   if (isOutOfOrder(created)) losses.add('the order of its items, because the file lacks it')
-  const hasBatches = created.some(({ path }) => parseZnodeName(nameOf(path))?.role === 'batch')
+  const hasBatches = created
+    .map(({ path }) => nameOf(path))
+    .some((name) => hasKeys(name) && parseZnodeName(name)?.role === 'batch')
   if (hasBatches && znode.children.some(hasExpiry)) {
     losses.add(
       'the times of its latest writes, because the file lacks them: their ttl or interval begins again, so expired keys and values can return',

@@ -6,6 +6,7 @@ import { fetchListed, scan } from './listing.js'
 import type { Found, Listed, ListedState } from './listing.js'
 import { OpenQueue } from './stored/open-queue.js'
 import type { Command } from './table/commands.js'
+import { freeIfOrphan } from './working/owners.js'
 
 const BATCH_MAX = 200
 
@@ -18,17 +19,18 @@ export async function changeAll(
   commandOf: (found: Found) => Command,
 ): Promise<number> {
   const open = (): OpenQueue => OpenQueue.of(session, path)
-  const all = await open().read((table) => scan(open(), table, state), limits)
+  const all = await open().fetch((table) => scan(open(), table, state), limits)
   let count = 0
   for (let at = 0; at < all.length; at += BATCH_MAX) {
     let batch = all.slice(at, at + BATCH_MAX)
     if (filter !== undefined) {
-      const listed = await open().read(() => fetchListed(open(), batch), limits)
+      const listed = await open().fetch(() => fetchListed(open(), batch), limits)
       const verdicts = await Promise.all(
         listed.map(async (item) => item !== undefined && filter(item)),
       )
       batch = batch.filter((_, index) => verdicts[index])
     }
+    for (const { job } of batch) freeIfOrphan(open(), job)
     const { writes } = open()
     const writing = batch.map((found) => writes.submit(commandOf(found), undefined, limits).result)
     count += (await Promise.all(writing)).filter((result) => result === true).length

@@ -43,6 +43,7 @@ import type { JobTable } from './table/job-table.js'
 import { labelOf } from './working/attempt.js'
 import type { Attempt } from './working/attempt.js'
 import { Dispatcher } from './working/dispatcher.js'
+import { freeIfOrphan } from './working/owners.js'
 import { QueueItem } from './working/queue-item.js'
 import { Worker } from './working/worker.js'
 import type { WorkPlan } from './working/worker.js'
@@ -119,7 +120,14 @@ export class Queue<S extends Coordinator = DefaultSession> {
       checkTimeoutOptions(options, { running: true, signal: true, timeout: true })
       checkBoolean('running', options?.running)
       checkText('the id of an item', id)
-      return this.#write(['cancel', id, options?.running === true], options, Boolean)
+      const cancel = (): Promise<Result> =>
+        this.#submit(['cancel', id, options?.running === true], undefined, options)
+      const cancelling = cancel().then((isRemoved) => {
+        const queue = this.#open()
+        const job = isRemoved === true ? undefined : queue.copy.table.find(id)
+        return job && freeIfOrphan(queue, job) ? cancel() : isRemoved
+      })
+      return this.#reported(options, cancelling.then(Boolean))
     })
   }
 
@@ -333,7 +341,7 @@ export class Queue<S extends Coordinator = DefaultSession> {
     return attempt(() => {
       checkTimeoutOptions(options)
       const queue = this.#open()
-      return queue.read((table) => read(table, queue), options) as Promise<T>
+      return queue.fetch((table) => read(table, queue), options)
     })
   }
 

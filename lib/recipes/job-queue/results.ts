@@ -1,6 +1,6 @@
 /** Implements `result`: waits for the end of a job, and reads what it has left. */
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
-import { onAbort } from '../../app/api/abort.js'
+import { onAbort, throwIfAborted } from '../../app/api/abort.js'
 import { describe } from '../../app/api/arguments.js'
 import { perPath } from '../common/per-path.js'
 import { fetchListed, foundOf } from './listing.js'
@@ -16,6 +16,7 @@ export async function awaitResult(
 ): Promise<unknown> {
   const ended = await queue.read(
     (table) => {
+      throwIfAborted(signal)
       const job = table.find(id)
       return job && Waits.of(queue).forEnd(job, signal)
     },
@@ -71,10 +72,9 @@ class Waits implements QueueListener {
   }
 
   /** Resolves with `undefined` if the job leaves no record. */
-  forEnd(
-    { number, id, createdAt }: Job,
-    signal: AbortSignal | undefined,
-  ): Promise<Found | undefined> {
+  forEnd(awaited: Job, signal: AbortSignal | undefined): Promise<Found | undefined> {
+    const { number, id, createdAt } = awaited
+    const first = this.#queue.copy.table
     return new Promise((resolve, reject) => {
       const end = (): void => {
         stopListening?.()
@@ -85,7 +85,9 @@ class Waits implements QueueListener {
       const wait: Wait = {
         check: (table) => {
           const job = table.jobs.get(number)
-          const isSame = job !== undefined && job.id === id && job.createdAt === createdAt
+          const isSame =
+            job !== undefined &&
+            (table === first ? job === awaited : job.id === id && job.createdAt === createdAt)
           const found = isSame ? foundOf(this.#queue, job, 0) : undefined
           if (found !== undefined && found.state !== 'dead' && found.state !== 'completed') return
           resolve(found)

@@ -4,6 +4,7 @@
  */
 import { codeOf } from '../../../core/base/kind.js'
 import { joinPath } from '../../../core/protocol/path.js'
+import { throwIfAborted } from '../../../app/api/abort.js'
 import { withoutContext } from '../../../app/api/caller-context.js'
 import { INTERRUPTED, ignore } from '../../../app/api/ignored-errors.js'
 import { microtask } from '../../../app/api/microtask.js'
@@ -11,9 +12,11 @@ import { refusalError } from '../../../app/api/refusal.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import type { TimerHandle } from '../../../app/session/lifecycle/port.js'
 import { Urgency } from '../../../app/session/state/mirror.js'
+import { quiet } from '../../common/call-lifecycle.js'
 import { perPath } from '../../common/per-path.js'
 import { persistentWatch } from '../../common/persistent-watch.js'
-import { BatchedCall } from '../../common/timeouts.js'
+import { abortable } from '../../common/requests.js'
+import { BatchedCall, withTimeout } from '../../common/timeouts.js'
 import type { CallLimits } from '../../common/timeouts.js'
 import { ClientSource } from '../../log/client-source.js'
 import { IDLE_BYTES_PER_MS, isDueInBackground } from '../../log/compaction-policy.js'
@@ -126,6 +129,15 @@ export class OpenQueue {
     return answer.promise as Promise<T>
   }
 
+  /** Like `read`, and the limits also apply to the promise that `read` returns. */
+  fetch<T>(read: (table: JobTable) => T | Promise<T>, limits: CallLimits | undefined): Promise<T> {
+    const readInTime = (signal: AbortSignal | undefined): Promise<T> => {
+      const reading = this.read((table) => (throwIfAborted(signal), read(table)), { signal })
+      return quiet(this.session, signal, abortable(reading as Promise<T>, signal))
+    }
+    return withTimeout(this, limits, readInTime)
+  }
+
   /**
    * Resolves with the contents of each job as they were at the call or, if they have been moved
    * meanwhile, as they are then. A job that is gone gets `undefined`.
@@ -233,7 +245,9 @@ export class OpenQueue {
     const { copy, writes } = this
     const { position, base } = copy
     const now = this.session.clock.mono()
-    if (copy.isTimeInDoubt(this.#lastCheck.position)) writes.publishLeaderTime()
+    // Only a batch ends a timed pause, which would keep a checkpoint.
+    const isPauseOver = table.pausedUntil > 0 && table.pausedUntil <= copy.now()
+    if (copy.isTimeInDoubt(this.#lastCheck.position) || isPauseOver) writes.publishLeaderTime()
     const isQuiet = position === this.#lastCheck.position && !writes.isBusy
     const baseAt = base === this.#lastCheck.base ? this.#lastCheck.baseAt : now
     this.#lastCheck = { position, base, baseAt }
@@ -258,7 +272,8 @@ export class OpenQueue {
     this.#isTidying = true
     try {
       await this.segments.deleteOrphans(() => this.read((table) => table.segments))
-      const { table } = this
+      // A client that only puts must not download the values.
+      const table = this.session.hasWholeTree || this.#listeners.size > 0 ? this.table : undefined
       if (table !== undefined) await packSegments(this.log, table, this.segments, this.writes)
     } catch (error) {
       ignore(error, 'free the space of finished jobs', UNREADABLE, INTERRUPTED)

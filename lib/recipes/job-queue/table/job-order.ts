@@ -24,7 +24,7 @@ export class JobOrder {
   )
   readonly #delayed = new SlotHeap<Job>((left, right) => left.dueAt - right.dueAt)
   /** The due jobs that this process leaves to others for a while. */
-  readonly #resting = new SlotHeap<Job>((left, right) => left.restsUntil - right.restsUntil)
+  readonly #resting = new SlotHeap<Job>((left, right) => restEndOf(left) - restEndOf(right))
   #now = 0
   #wasRepeat = false
 
@@ -46,11 +46,12 @@ export class JobOrder {
   /** When `advance` has more to do. */
   get nextAt(): number {
     const [delayed, resting] = [this.#delayed.first, this.#resting.first]
-    return Math.min(delayed?.dueAt ?? Infinity, resting?.restsUntil ?? Infinity)
+    return Math.min(delayed?.dueAt ?? Infinity, resting ? restEndOf(resting) : Infinity)
   }
 
   /** Call this after each change of a job. */
   update(job: Job): void {
+    if (job.state === 'running') job.restMs = 0
     this.#file(job, job.previous === undefined)
   }
 
@@ -118,10 +119,14 @@ export class JobOrder {
     if (job.state !== 'waiting' || !this.#table.has(job)) return undefined
     const now = this.#dueUpTo
     if (job.dueAt > now) return this.#delayed
-    if (job.restsUntil > now) return this.#resting
+    if (restEndOf(job) > now) return this.#resting
     if (!isFirstOfKey) return undefined
     return job.history === 'repeat' ? this.#repeats : this.#firstAttempts
   }
+}
+
+function restEndOf({ dueAt, restMs }: Job): number {
+  return dueAt + restMs
 }
 
 export function byPlace(left: Job, right: Job): number {

@@ -34,6 +34,8 @@ export class JobTable extends JobRecords {
     this.#isApplying = true
     advanceTime(this, wall)
     if (this.pausedUntil <= this.time) this.pausedUntil = 0
+    // An empty table has no checkpoint, so nothing that it remembers may decide a later batch.
+    if (this.jobs.size === 0) this.lastNumber = this.lastCrashAt = 0
     const [header, ...commands] = stored
     if (header !== undefined) checkVersion(header[0])
     const segment = header?.[1] ? new Segment(batchId, header[1], this.time) : undefined

@@ -95,7 +95,7 @@ export class Job {
   /** These three belong to the process's `JobOrder`. */
   heap: SlotHeap<Job> | undefined
   slot = -1
-  restsUntil = 0
+  restMs = 0
 
   constructor(
     number: number,

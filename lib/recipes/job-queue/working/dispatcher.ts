@@ -39,12 +39,13 @@ const LINGER_MS = 5000
 const CLOCK_MS = 30_000
 /** The pause after a `take` was refused for lack of space. */
 const FULL_MS = 500
+const REFUSALS_MAX = 20
 
 /** A worker, or a call that waits for one job. */
 export interface Taker {
   /** The number of jobs that it could start now. */
   readonly capacity: number
-  /** The option of that name. */
+  /** The crashes after which it may give a job up. With 1, it does so whatever was the cause. */
   readonly deaths: number
   onTaken(attempt: Attempt): void
   /** No job can be taken, or the session has ended. */
@@ -67,6 +68,7 @@ export class Dispatcher implements Holder, QueueListener {
   /** That `take`, once it is submitted. */
   #write: JobWrite | undefined
   #spare = 0
+  #refusals = 0
   #timer: TimerHandle
   #timerAt = Infinity
   #restsUntil = -Infinity
@@ -198,6 +200,7 @@ export class Dispatcher implements Holder, QueueListener {
     const endUse = this.#users.add()
     const endJob = session.jobs.begin({ name: `a take from ${queue.path}`, onClose: this.#onClose })
     try {
+      this.#checkOwner()
       this.#owner ??= await createOwner(session, queue.log)
       let offer: { readonly wanted: number; readonly jobs: readonly Job[] } | undefined
       const write = queue.writes.submit(() => {
@@ -206,20 +209,28 @@ export class Dispatcher implements Holder, QueueListener {
       })
       this.#write = write
       const numbers = await write.result
+      this.#refusals = 0
       if (offer !== undefined && Array.isArray(numbers)) {
         this.#adaptSpare(offer.wanted, offer.jobs, numbers)
         await this.#start(numbers, write.batchId, write.zxid)
       }
     } catch (error) {
-      if (codeOf(error) !== 'QUOTA_EXCEEDED' && codeOf(error) !== 'OUTCOME_UNKNOWN')
-        this.#fail(error)
-      this.#restsUntil = session.clock.mono() + FULL_MS
+      this.#onRefusal(error)
     }
     this.#isTaking = false
     this.#write = undefined
     this.request()
     endJob()
     endUse()
+  }
+
+  /** Running jobs and compactions free space, so a full queue gets a few more tries. */
+  #onRefusal(error: unknown): void {
+    const isFull = codeOf(error) === 'QUOTA_EXCEEDED'
+    this.#refusals = isFull && this.#attempts.size === 0 ? this.#refusals + 1 : 0
+    this.#restsUntil = this.session.clock.mono() + FULL_MS
+    if (isFull ? this.#refusals > REFUSALS_MAX : codeOf(error) !== 'OUTCOME_UNKNOWN')
+      this.#fail(error)
   }
 
   #offer(): { readonly wanted: number; readonly jobs: readonly Job[] } | undefined {
@@ -254,14 +265,16 @@ export class Dispatcher implements Holder, QueueListener {
       if (codeOf(error) !== 'BAD_DATA') throw error
       return Promise.all(jobs.map((job) => this.#fetchOrBury(job, runId)))
     })
+    this.#checkOwner()
     for (const [at, { number }] of jobs.entries()) {
       const [job, value] = [inRun(number), contents[at]?.value]
       if (job === undefined) continue
       const taker = this.#nextTaker()
-      const { isReplaced, isCancelled } = job.run!
+      const { owner, isReplaced, isCancelled } = job.run!
+      const isOwned = owner === this.#owner && session.alive
       // Only the result of the batch has shown this process all jobs that were put before it.
       const isOvertaken = queue.copy.order.firstPriority < job.priority
-      if (!taker || !value || isReplaced || isCancelled || isOvertaken || !session.alive)
+      if (!taker || !value || isReplaced || isCancelled || isOvertaken || !isOwned)
         void queue.writes.send(['release', number, runId, null])
       else taker.onTaken(this.#begin(job, token, value))
     }
@@ -317,14 +330,18 @@ export class Dispatcher implements Holder, QueueListener {
     }
   }
 
+  /** Somebody may have deleted the queue's znodes. */
+  #checkOwner(): void {
+    if (this.#owner === undefined || !isGone(this.queue.log, this.#owner)) return
+    this.#owner = undefined
+    for (const attempt of Array.from(this.#attempts.keys())) attempt.lose(true)
+  }
+
   #review(table: JobTable): void {
     const { queue, session } = this
     if (!session.alive) return
     this.#reviewedAt = session.clock.mono()
-    if (this.#owner !== undefined && !this.#isTaking && isGone(queue.log, this.#owner)) {
-      this.#owner = undefined
-      for (const attempt of Array.from(this.#attempts.keys())) attempt.lose(true)
-    }
+    this.#checkOwner()
     if (this.#takers.size > 0) {
       const deaths = Math.max(...Array.from(this.#takers, (taker) => taker.deaths))
       for (const job of orphansOf(queue.log, table))

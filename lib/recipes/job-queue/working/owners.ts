@@ -13,6 +13,7 @@ import { peekStat } from '../../common/reads.js'
 import { withQuotaReserve } from '../../common/reserve.js'
 import type { ReadableLog } from '../../log/log-znodes.js'
 import { afterCrash } from '../../queue/blame.js'
+import type { OpenQueue } from '../stored/open-queue.js'
 import type { Expire } from '../table/commands.js'
 import type { JobTable } from '../table/job-table.js'
 import type { Job } from '../table/job.js'
@@ -61,13 +62,14 @@ export function orphansOf(log: ReadableLog, table: JobTable): Job[] {
 }
 
 /**
- * Returns the command that counts the crash of an orphan, and its note. Any other job that was
- * running, or has crashed during this attempt, may have been the cause.
+ * Returns the command that counts the crash of an orphan, and its note. Any other job that has
+ * crashed during this attempt may have been the cause. So may one that is running, because its
+ * session may not have expired yet.
  */
 export function expiryOf(table: JobTable, job: Job, deaths: number): [Expire, string | undefined] {
   const { id, startedAt } = job.run!
   const count = job.crashes + 1
-  const hasOtherSuspects = table.running.size > 1 || table.lastCrashAt > startedAt
+  const hasOtherSuspects = deaths > 1 && (table.running.size > 1 || table.lastCrashAt > startedAt)
   const seed = job.createdAt + job.number
   const next = afterCrash({ count, lastAt: 0, hasOtherSuspects, seed }, deaths)
   const backoffMs = next === 'dead' ? 0 : Math.ceil(next)
@@ -76,6 +78,13 @@ export function expiryOf(table: JobTable, job: Job, deaths: number): [Expire, st
   const note = backoffMs > 0 ? JSON.stringify({ error }) : undefined
   const bytes = note === undefined ? 0 : Buffer.byteLength(note)
   return [['expire', bytes, job.number, id, backoffMs, !hasOtherSuspects], note]
+}
+
+/** Lets a call remove a job that is listed as waiting, although no worker has logged its crash. */
+export function freeIfOrphan({ log, writes }: OpenQueue, { number, run }: Job): boolean {
+  if (run === undefined || !isGone(log, run.owner)) return false
+  void writes.send(['expire', 0, number, run.id, 0, false])
+  return true
 }
 
 export function crashReason(count: number): string {

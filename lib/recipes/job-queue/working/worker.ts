@@ -29,6 +29,8 @@ import { failureOf, hastenRetries, restMsOf } from './retries.js'
 
 /** Other processes finish most of the remembered jobs, and this worker does not learn of that. */
 const SUCCESSES_MAX = 1000
+/** A look for other workers lists the log, so its result is used for this long. */
+const RIVALS_MS = 1000
 
 type Item = QueueItem<Coordinator>
 type ResultNote = ReturnType<typeof resultNote>
@@ -60,6 +62,7 @@ export class Worker implements Taker {
   readonly #successes = new Map<string, ResultNote | undefined>()
   #running = 0
   #failuresInRow = 0
+  #rivals = { exist: false, until: -Infinity }
   /** These three belong to the present session. */
   #ending = new AbortController()
   #dispatcher: Dispatcher | undefined
@@ -72,7 +75,8 @@ export class Worker implements Taker {
   }
 
   get deaths(): number {
-    return this.#plan.rules.deaths
+    const { rules, concurrency } = this.#plan
+    return concurrency === 1 ? rules.deaths : Math.max(rules.deaths, 2)
   }
 
   get capacity(): number {
@@ -145,7 +149,7 @@ export class Worker implements Taker {
         if (this.#successes.has(success)) {
           storing = this.#complete(attempt, item, this.#successes.get(success))
           this.#successes.delete(success)
-        } else if (attempt.job.hasCrashedAlone && attempt.job.crashes >= rules.deaths)
+        } else if (attempt.job.hasCrashedAlone && attempt.job.crashes >= this.deaths)
           storing = this.#giveUp(attempt, item)
         else if (this.#throttle && !(await this.#awaitPermit(attempt, this.#throttle)))
           storing = attempt.release()
@@ -236,6 +240,12 @@ export class Worker implements Taker {
     return true
   }
 
+  #hasRivals({ log, session }: OpenQueue): boolean {
+    const now = session.clock.mono()
+    if (now >= this.#rivals.until) this.#rivals = { exist: hasRivals(log), until: now + RIVALS_MS }
+    return this.#rivals.exist
+  }
+
   async #fail(attempt: Attempt, item: Item, error: unknown): Promise<void> {
     const { rules, onError, listener } = this.#plan
     if (attempt.isCancelled) return attempt.release()
@@ -251,11 +261,8 @@ export class Worker implements Taker {
     }
     const computeDelay = rules.customDelay && (() => rules.customDelay!(item.attempt, error))
     const failure = failureOf(attempt, note, computeDelay, rules, (thrown) => onError(thrown, item))
-    const { queue } = attempt.holder
-    if (hasRivals(queue.log)) {
-      const waitMs = failure[4]
-      attempt.job.restsUntil = queue.copy.now() + waitMs + restMsOf(waitMs, this.#failuresInRow)
-    }
+    if (this.#hasRivals(attempt.holder.queue))
+      attempt.job.restMs = restMsOf(failure[4], this.#failuresInRow)
     await attempt.end(failure, note).result
     return listener?.onFailed(item, error, false)
   }

@@ -95,7 +95,7 @@ test('only the present run can end a job, except by a success after a crash', (t
   t.like(table.find('a'), { state: 'running', crashes: 1, failures: 0 })
   t.deepEqual(apply(['leave', 'bob'], late, ['leave', 'ann'], late), [true, false, true, true])
   apply(put('b'), take())
-  t.deepEqual(apply(['fail', 0, 2, '5', 0, 0], ['complete', 0, 2, 'earlier', '5']), [true, false])
+  t.deepEqual(apply(['fail', 0, 1, '5', 0, 0], ['complete', 0, 1, 'earlier', '5']), [true, false])
 })
 
 test('a job keeps its time, its failures and its crashes wherever it moves', (t) => {
