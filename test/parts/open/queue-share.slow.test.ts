@@ -81,9 +81,10 @@ for (const [state, attempts, kind] of [
     await t.throwsAsync(queue.put(0), FULL)
     await checkOtherWrites()
     await worker.stop()
-    if (state === 'delayed') return
-    t.is((await queue.deadLetters())[0]?.error.slice(0, 100), text(100))
-    t.is(await queue.retryAll(), waiting)
+    if (state === 'dead') {
+      t.is((await queue.deadLetters())[0]?.error.slice(0, 100), text(100))
+      t.is(await queue.retryAll(), waiting)
+    }
   })
 
 test('several full queues leave space for other data, and for another queue', async (t) => {
