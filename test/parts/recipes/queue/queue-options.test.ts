@@ -46,7 +46,7 @@ test('delayed items share one timer, and their producer makes them ordinary item
   t.is(timers, 1)
   // These names are a stored format.
   const ordinary = (): string[] =>
-    namesIn(one, '/jobs/items').filter((name) => /^item-0007-\d{10}$/.test(name))
+    namesIn(one, '/jobs/items').filter((name) => /^item-0007-t[\da-z]+-\d{10}$/.test(name))
   t.deepEqual(ordinary(), [])
   await world.advance(11_000)
   const dataOf = (name: string): string => String(one.getDataSync(`/jobs/items/${name}`).data)
