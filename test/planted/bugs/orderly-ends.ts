@@ -10,8 +10,8 @@ export const ORDERLY_ENDS: readonly Bug[] = [
     edits: [
       [
         'recipes/queue/dequeuing/queue-item.js',
-        'undefined : excuse(place)',
-        'undefined : removeDeliveryRecord(place)',
+        'else excuse(place)',
+        'else removeDeliveryRecord(place)',
       ],
     ],
     checks: CHECKS,

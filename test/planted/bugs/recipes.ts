@@ -305,7 +305,7 @@ export const RECIPES: readonly Bug[] = [
     name: 'crash-backoff-never-grows',
     description: 'the backoff after each crash is that of the second one',
     edits: [['recipes/queue/blame.js', 'CRASHES_MAX = 12', 'CRASHES_MAX = 2']],
-    checks: [{ kind: 'recipe', name: 'queue-blame', seed: 1 }],
+    checks: [{ kind: 'recipe', name: 'queue-blame', seed: 2 }],
   },
   {
     name: 'crash-backoff-hidden',

@@ -122,6 +122,16 @@ test('a job that backs off holds back its key, and runs by itself when it is due
   t.deepEqual(runs, ['suspect', 'next'])
 })
 
+test('a job backs off under a full quota too', async (t) => {
+  const { world, zk } = await oneVoter(t)
+  const queue = await put(zk, '/a', 'suspect')
+  await zk.setQuota('/a', { hardCount: 1 })
+  for (let count = 0; count < 2; count += 1) await crash(world, ['/a'])
+  work(zk, '/a', never)
+  await world.advance(1000)
+  t.like(await queue.get('suspect'), { state: 'delayed' })
+})
+
 test('a replacement ends the backoff, and forgets its reason', async (t) => {
   const { world, zk } = await oneVoter(t)
   const queue = await put(zk, '/a', 'job')
