@@ -60,7 +60,9 @@ function meaningOf(
 ): string {
   const { code } = failure
   const limitBytes = refusingLimitOf(failure)
-  const isJob = request !== undefined && 'path' in request && jobZnodeAt(request.path)?.isJob
+  const number = request?.kind === 'create' && request.sequential ? '0000000000' : ''
+  const isJob =
+    request !== undefined && 'path' in request && jobZnodeAt(request.path + number)?.isJob
   if (code === 'QUOTA_EXCEEDED' && isJob === true) return queueFullReason(stateBytes, limitBytes)
   if (limitBytes !== undefined) return stateFullReason(stateBytes, limitBytes)
   if (request?.kind !== 'create' || code !== 'NO_NODE') return MEANING[code]

@@ -6,9 +6,14 @@
 /** The children of these folders count as the size of a queue. */
 export const JOB_FOLDERS: readonly string[] = ['items', 'temporary', 'dead', 'retries']
 
-const JOB = /\/(?:items|temporary|dead)\/item-\d+-[^/]+$/
+/** An item's name ends with a sequence number, or with `<zxid>.<count>`. */
+const ITEM = String.raw`item-\d{1,4}-(?:[^/@]*[-,])?(?:\d{10,}|\d+\.\d+)`
+const DEAD_LETTER = String.raw`dead/${ITEM}-\d+`
+const JOB = new RegExp(`/(?:(?:items|temporary)/${ITEM}|${DEAD_LETTER})$`)
 /** An error or a retry delay. A delay of 0 is left out, so that `runNow` always works. */
-const FAILURE = /\/(?:dead\/item-\d+-[^/]+\/failure|retries\/item-\d+-[^/]+(?<!@\d+-0))$/
+const FAILURE = new RegExp(
+  String.raw`/(?:${DEAD_LETTER}/failure|retries/${ITEM}(?:@\d+-0*[1-9]\d*)?)$`,
+)
 
 export interface JobZnode {
   /** The path of the queue. */

@@ -15,16 +15,16 @@ import type { Coordinator } from '../../../app/session/coordinator.js'
 import { dateOf } from '../../common/date.js'
 import { fetchChildren, fetchStat, fetchZnode } from '../../common/reads.js'
 import type { Znode } from '../../common/reads.js'
-import { inSlices } from '../../common/slices.js'
+import { SLICE_SIZE, inSlices } from '../../common/slices.js'
 import { afterCrash } from '../blame.js'
 import type { LockedItem } from '../dequeuing/locked-item.js'
 import { multiOverQuota } from '../index/full-quota.js'
 import { QueueIndex } from '../index/queue-index.js'
 import { backoffStartOf } from '../znodes/backoff.js'
+import { CRASH_TRACE } from '../znodes/crash-trace.js'
 import {
   ALONE,
   CEDED,
-  DEAD_LETTERS,
   DELIVERIES,
   ITEM_PREFIX,
   LOCKS,
@@ -42,7 +42,7 @@ import { errorRecordWrite } from './retries.js'
 /** A note stays open for this long, or for two session timeouts. */
 const OPEN_MS_MIN = 60_000
 /** A queue without these folders has no sign of a crash. */
-const TELLING_FOLDERS = [LOCKS, DELIVERIES, DEAD_LETTERS].map((name) => `/${name}`)
+const TELLING_FOLDERS = [LOCKS, DELIVERIES].map((name) => `/${name}`)
 
 export interface Verdict {
   readonly action: 'run' | 'wait' | 'bury'
@@ -173,25 +173,37 @@ async function hasSuspects(
       return last !== undefined && (!crashNoteOf(last.data) || last.stat.mzxid > since)
     }
 
-    const locks = await fetchStat(session, joinPath(queue, LOCKS))
-    const changedZxid = (locks ?? (await fetchStat(session, queue)))?.pzxid ?? 0
-    if (!locks?.numChildren && changedZxid < since) return false
-    const holders = isFresh ? await Promise.all((await namesIn(LOCKS)).map(holderOf)) : []
-    if (holders.some((holder) => holder !== '0' && holder !== String(session.id))) return true
-    const deliveries = new Map<string, string[]>()
-    for (const name of await namesIn(DELIVERIES))
-      deliveries.set(itemOf(name), [...(deliveries.get(itemOf(name)) ?? []), name])
-    const crashed = await Promise.all([...deliveries].map((entry) => hasCrashed(...entry)))
-    // A dead letter has lost its delivery records.
-    const dead = await fetchStat(session, joinPath(queue, DEAD_LETTERS))
-    return crashed.includes(true) || (dead?.pzxid ?? 0) > since
+    const hasInterrupted = async (): Promise<boolean> => {
+      const locks = await fetchStat(session, joinPath(queue, LOCKS))
+      const changedZxid = (locks ?? (await fetchStat(session, queue)))?.pzxid ?? 0
+      if (changedZxid < since) return false
+      const deliveries = new Map<string, string[]>()
+      for (const name of await namesIn(DELIVERIES))
+        deliveries.set(itemOf(name), [...(deliveries.get(itemOf(name)) ?? []), name])
+      return someOf([...deliveries], (entry) => hasCrashed(...entry))
+    }
+    const isForeign = async (lock: string): Promise<boolean> =>
+      !['0', String(session.id)].includes(await holderOf(lock))
+
+    if (await hasInterrupted()) return true
+    // A session can expire between these reads, so the records are read again after the locks.
+    return isFresh ? (await someOf(await namesIn(LOCKS), isForeign)) || hasInterrupted() : false
   }
   let isFound = await isSuspect(own)
   const visit = async (queue: string): Promise<void> => {
+    if (isFound) return
     if (await isSuspect(queue).catch(ignoring('read another queue', 'NO_AUTH'))) isFound = true
   }
   if (!isFound) await inSlices(session, await fetchOtherQueues(session, own), visit)
-  return isFound
+  // The trace is read last, because it is written before the records are deleted.
+  return isFound || ((await fetchStat(session, CRASH_TRACE))?.mzxid ?? 0) > since
+}
+
+/** Tests the values in batches that grow, and stops after the first batch with a match. */
+async function someOf<T>(values: T[], test: (value: T) => Promise<boolean>): Promise<boolean> {
+  for (let size = 1; values.length > 0; size = Math.min(2 * size, SLICE_SIZE))
+    if ((await Promise.all(values.splice(0, size).map(test))).includes(true)) return true
+  return false
 }
 
 /**

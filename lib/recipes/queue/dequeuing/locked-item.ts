@@ -19,6 +19,7 @@ import { fetchStat } from '../../common/reads.js'
 import { deleteOwn } from '../../common/contender-znodes.js'
 import type { Claim } from '../index/claim.js'
 import { multiOverQuota } from '../index/full-quota.js'
+import { traceCrashes } from '../znodes/crash-trace.js'
 import { multiInFolders, multiInReserve } from '../znodes/queue-folders.js'
 import {
   DEAD_LETTERS,
@@ -236,6 +237,7 @@ export async function parkIfTooLarge(locked: LockedItem, error: unknown): Promis
 export async function bury(locked: LockedItem, data: Buffer, error: unknown): Promise<void> {
   const { session, queue, item } = locked.claim
   logJob(locked.claim, 'becomes a dead letter in attempt %d', locked.failures + 1)
+  traceCrashes(session, locked.claim.crashRecords)
   const metadata = { ...locked.metadata, replaced: undefined, requeued: undefined }
   const isTight = isStateAbove(session, STACKS_STATE_SHARE)
   const failure = {

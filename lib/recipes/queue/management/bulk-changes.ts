@@ -22,7 +22,7 @@ import type { Awaiting, TimeoutOptions } from '../../common/timeouts.js'
 import { sleep } from '../../common/wait-for.js'
 import { awaitsLoad } from '../index/name-lookups.js'
 import { deadLetterDeletion, retryDeadLetter } from './dead-letter.js'
-import { forgetRemoved, removalOf } from './item-changes.js'
+import { forgetRemoved, removalOf, traceRemoval } from './item-changes.js'
 import { fetchDetails } from './item-details.js'
 import type { ListedItem } from './item-details.js'
 import { multiOverQuota } from '../index/full-quota.js'
@@ -159,14 +159,13 @@ export async function removeScanned(
       multiOverQuota({ session, queue, item: found.item }, ops, signal).then(onApplied, onError)
     return [{ ops, onApplied, sendAlone }]
   }
+  const namesOf = (all: readonly ScannedItem[]): string[] =>
+    all.flatMap(({ state, item }) => (state === 'dead' ? [] : item.name))
   const parts = await Promise.all(batch.map(partOf))
+  await traceRemoval(session, queue, namesOf(batch))
   throwIfAborted(signal)
   await sendBatch(session, parts.flat())
-  await forgetRemoved(
-    session,
-    queue,
-    removed.flatMap(({ state, item }) => (state === 'dead' ? [] : item.name)),
-  )
+  await forgetRemoved(session, queue, namesOf(removed))
   if (removed.length > 0)
     logQueue(session, queue, 'removed %d %s jobs', removed.length, removed[0]!.state)
   if (errors.length > 0) throw errors[0]

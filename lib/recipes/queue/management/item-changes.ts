@@ -24,6 +24,7 @@ import {
   multiInFolders,
   multiInReserve,
 } from '../znodes/queue-folders.js'
+import { traceCrashes } from '../znodes/crash-trace.js'
 import {
   LOCKS,
   DELIVERIES,
@@ -86,10 +87,20 @@ export async function cancelItem(
 ): Promise<boolean> {
   const ops = await abortable(removalOf(session, queue, item), signal)
   if (ops === undefined) return false
+  await abortable(traceRemoval(session, queue, [item.name]), signal)
   await multiOverQuota({ session, queue, item }, ops, signal)
   logJob({ session, queue, item }, 'was cancelled')
   await forgetRemoved(session, queue, [item.name])
   return true
+}
+
+/** Call it before items are removed, because any index then deletes their delivery records. */
+export async function traceRemoval(
+  session: Coordinator,
+  queue: string,
+  names: readonly string[],
+): Promise<void> {
+  traceCrashes(session, await fetchNamesOf(session, queue, DELIVERIES, names))
 }
 
 /**
@@ -133,7 +144,7 @@ export async function removalOf(
   if (stat) return [...deletions, op.delete(lock, stat.version)]
   if (item.delayMs > 0) return deletions
   // Create the folder first: each refused write costs a client a round trip, even if many were sent
-  // together. Under a full quota with a reserve, `multiOverQuota` creates it.
+  // together. Under a full quota, `multiOverQuota` creates it.
   if (!folderStat)
     await Promise.all(createFolder(session, parentOf(lock), item.isTemporary)).catch(
       (error: unknown) => {
@@ -169,9 +180,21 @@ export async function endDelay(
   // An override remains until its item has run. So only a few overrides may use the reserve of a
   // full tree.
   const retryZnodes = (await fetchStat(session, parentOf(override)))?.numChildren ?? 0
-  const [, made] = await (item.delayMs > 0 || retryZnodes < RESERVED_OVERRIDES
-    ? multiInReserve(session, queue, ops, item.isTemporary, signal)
-    : multiInFolders(session, ops, item.isTemporary, signal))
+  const writing =
+    item.delayMs > 0 || retryZnodes < RESERVED_OVERRIDES
+      ? multiInReserve(session, queue, ops, item.isTemporary, signal)
+      : multiInFolders(session, ops, item.isTemporary, signal)
+  // Without space, the override takes the place of the old one. Otherwise that stays, because a
+  // consumer may be about to delete it with its item.
+  const [, made] = await writing.catch(async (error: unknown) => {
+    if (codeOf(error) !== 'QUOTA_EXCEEDED') throw error
+    const old = (await fetchNamesOf(session, queue, RETRIES, [item.name]))
+      .map((name) => pathIn(queue, RETRIES, name))
+      .filter((one) => one !== override && !one.endsWith(item.name))
+    if (old.length === 0) throw error
+    const deletions = old.map((one) => op.delete(one))
+    return multiOverQuota({ session, queue, item }, [...ops, ...deletions], signal)
+  })
   forgetDelay(session.current, queue, item.name)
   logJob({ session, queue, item }, 'was made due by runNow()')
   // Only the leader's clock tells whether the retry was due already.
@@ -277,6 +300,11 @@ async function replacementOf(
     ]
   }
   const override = overrideName(item.name, stat.version + 1, fresh.delayMs)
+  const running = `${item.name}@${lockStat?.ephemeralOwner}`
+  traceCrashes(
+    session,
+    deliveryNames.filter((name) => name !== running),
+  )
   // Reset the crash count.
   const stale = deliveryNames.map((name) => pathIn(queue, DELIVERIES, name))
   const oldOverride = metadata.replaced && pathIn(queue, RETRIES, metadata.replaced)

@@ -7,7 +7,7 @@
 import { op } from '../../../app/api/op.js'
 import { abortable } from '../../common/requests.js'
 import { deleteEarlierResults } from '../management/earlier-results.js'
-import { cancelItem, forgetRemoved } from '../management/item-changes.js'
+import { cancelItem, forgetRemoved, traceRemoval } from '../management/item-changes.js'
 import type { Target } from '../producing/call-order.js'
 import { logJob } from '../queue-log.js'
 import { CANCELLED } from '../znodes/outcome-format.js'
@@ -19,6 +19,7 @@ export async function cancelEvenIfRunning(target: Target, item: ItemName): Promi
   if (await cancelItem(target, item)) return true
   const { session, queue, signal } = target
   await abortable(deleteEarlierResults(session, queue, item), signal)
+  await abortable(traceRemoval(session, queue, [item.name]), signal)
   const ops = [
     op.setData(pathIn(queue, LOCKS, item.name), CANCELLED, 0),
     op.delete(itemPath(queue, item)),

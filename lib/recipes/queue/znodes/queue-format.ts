@@ -116,7 +116,10 @@ const KEEP_ALIVE_OR_REGISTRATION_PATH =
  * run (../consuming/crashes.ts). Only the latest record of an item decides.
  */
 export const ALONE = 'alone'
-/** The data of a delivery record whose attempt is known to have run beside other jobs. */
+/**
+ * The data of a delivery record whose attempt is known to have run beside other jobs. It is never
+ * written, but stored data can have it.
+ */
 export const CEDED = 'ceded'
 /** The data of a lock whose delivery record the leader creates. */
 export const DELIVERY_WILL: string = willFor(DELIVERIES)

@@ -122,14 +122,18 @@ test('a job that backs off holds back its key, and runs by itself when it is due
   t.deepEqual(runs, ['suspect', 'next'])
 })
 
-test('a job backs off under a full quota too', async (t) => {
+test('a job backs off under a full quota too, until runNow', async (t) => {
   const { world, zk } = await oneVoter(t)
   const queue = await put(zk, '/a', 'suspect')
-  await zk.setQuota('/a', { hardCount: 1 })
+  await zk.setQuota('/a', { hardCount: 2, hardBytes: 1 })
   for (let count = 0; count < 2; count += 1) await crash(world, ['/a'])
-  work(zk, '/a', never)
+  let runs = 0
+  work(zk, '/a', () => (runs += 1))
   await world.advance(1000)
   t.like(await queue.get('suspect'), { state: 'delayed' })
+  t.deepEqual([runs, await queue.runNow('suspect')], [0, true])
+  await world.advance(1000)
+  t.is(runs, 1)
 })
 
 test('a replacement ends the backoff, and forgets its reason', async (t) => {
@@ -225,4 +229,65 @@ test('with deaths: 1, a serial worker repeats no job after a crash, whatever oth
   for (const { path } of queues) work(zk, path, () => t.fail(), { deaths: 1 })
   await world.advance(100)
   for (const queue of queues) t.like(await queue.counts(), { dead: 1 })
+})
+
+const REMOVALS: Record<string, (queue: Queue) => unknown> = {
+  'is cancelled': (queue) => queue.cancel('killer'),
+  'is cleared': (queue) => Promise.all([queue.clear('waiting'), queue.clear('delayed')]),
+  'is replaced': (queue) => queue.put('mended', { id: 'killer', replace: true }),
+  'is taken': (queue) => queue.take(),
+  'postpones itself': async (queue) => (await queue.takeLocked()).requeue({ delay: 1e6 }),
+  'is buried and deleted': async (queue) => {
+    await (await queue.takeLocked()).bury('no')
+    await queue.clear('dead')
+  },
+}
+
+for (const [what, remove] of Object.entries(REMOVALS))
+  test(`a job is spared if the killer ${what}`, async (t) => {
+    const { world, zk } = await oneVoter(t)
+    const options = { deaths: 2 }
+    const queue = await put(zk, '/a', 'healthy')
+    // The second round finds what the first has left.
+    for (const others of [[], ['/b'], ['/b']]) {
+      const other = others.length > 0 && (await put(zk, '/b', 'killer'))
+      await crash(world, ['/a', ...others], options)
+      if (!other) continue
+      await remove(other)
+      const session = await zk.replica.openSession()
+      work(session, '/a', never, options)
+      await world.advance(61_000)
+      await session.close()
+      t.deepEqual(await queue.deadLetters(), [])
+      await queue.runNow('healthy')
+      await other.cancel('killer')
+    }
+  })
+
+test('neither a dead letter of another job nor an old crash in a paused queue excuses a poison job', async (t) => {
+  const { world, zk } = await oneVoter(t)
+  const paused = await put(zk, '/paused', 'old')
+  await crash(world, ['/paused'])
+  await paused.pause()
+  const queue = await put(zk, '/a', 'killer')
+  for (let count = 0; count < 2; count += 1) await crash(world, ['/a'], { deaths: 2 })
+  await (await (await put(zk, '/b', 'invalid')).takeLocked()).bury('no')
+  work(zk, '/a', never, { deaths: 2 })
+  await world.advance(100)
+  t.like(await queue.get('killer'), { state: 'dead' })
+})
+
+test('the reads that judge a crash do not grow with the square of the interrupted jobs', async (t) => {
+  const { world, zk } = await oneVoter(t)
+  const options = { deaths: 2, concurrency: 60 }
+  for (let count = 0; count < options.concurrency; count += 1) await put(zk, '/a', `job-${count}`)
+  for (let count = 0; count < 2; count += 1) await crash(world, ['/a'], options)
+  const machine = new ClientMachine(new Gateways(world), 'judge')
+  let reads = 0
+  machine.beforeWrite = (bytes) =>
+    (reads += Buffer.from(bytes).toString().split('/begun/').length - 1)
+  work(await machine.connect(), '/a', never, options)
+  await world.advance(2000)
+  t.like(await new Queue(zk, '/a').counts(), { delayed: options.concurrency })
+  t.true(reads < 30 * options.concurrency, `${reads} requests`)
 })
