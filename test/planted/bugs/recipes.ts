@@ -93,9 +93,7 @@ export const RECIPES: readonly Bug[] = [
   {
     name: 'leaving-untold',
     description: 'no `leave` event fires when a member leaves',
-    edits: [
-      ['recipes/groups/group-membership.js', "this.#listeners.emit('leave', was)", 'void was'],
-    ],
+    edits: [['recipes/groups/group-membership.js', 'listener(decodedCopy(was))', 'void was']],
     checks: [{ kind: 'recipe', name: 'group-membership', seed: 1 }],
   },
   {
