@@ -41,8 +41,13 @@ test('a parent job gets all results although its first process is killed', async
   const { world, one, two } = await services(t, 'replicas')
   const books: string[][] = []
   const bind = (pages: string[]) => books.push(pages)
+  const saved = new Map<string, string>()
+  const db = {
+    savePage: (id: string, page: string) => void saved.set(id, page),
+    loadPages: (ids: string[]) => ids.map((id) => saved.get(id)),
+  }
   const start = (shared: Shared, texts: string[], render: (text: string) => unknown) =>
-    run('queues', 'Flows and job dependencies', { shared, texts, render, bind })
+    run('queues', 'Flows and job dependencies', { shared, texts, render, bind, db })
   await start(one, ['a', 'b'], (text) => (text === 'a' ? 'A' : new Promise(() => undefined)))
   await world.advance(1000)
   await world.kill(2)
