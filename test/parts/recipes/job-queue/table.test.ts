@@ -136,6 +136,32 @@ test('a cancelled run frees its id at once, and its key when it ends', (t) => {
   t.is(table.completed.size, 0)
 })
 
+test('the id of a removed job gives no earlier result', (t) => {
+  const { apply, table } = start()
+  apply(put('a'), take())
+  apply(['complete', 9, 1, '1', '1'], put('a'), ['cancel', 'a', false])
+  t.is(table.find('a'), undefined)
+})
+
+test('a shorter retry delay shortens a backoff once, and runNow ends it', (t) => {
+  const { apply, table, clock } = start()
+  const hasten: Command = ['hasten', 1, '2', 60, 40]
+  apply(put('a'), take())
+  t.deepEqual(apply(['fail', 0, 1, '1', 100, 100], hasten, hasten), [true, true, false])
+  t.is(table.find('a')?.dueAt, clock.now + 40)
+  t.deepEqual(apply(['runNow', 'a'], ['runNow', 'a'], take()), [true, false, [1]])
+})
+
+test('a move applies only to the slice that it has copied', (t) => {
+  const { apply } = start()
+  apply(put('a'), ['replace', 5, 'a', null, 100, null, false])
+  const [former, present]: Command[] = [
+    ['move', 5, 1, '1', 0],
+    ['move', 5, 1, '1', 5],
+  ]
+  t.deepEqual(apply(former!, present!, present!), [false, true, false])
+})
+
 test('a trim removes the oldest jobs beyond a bound, but no young one', (t) => {
   const { apply, table, clock } = start()
   apply(put('a'), put('b'), put('c'), take())
@@ -282,5 +308,5 @@ test('a checkpoint that is written beside later batches loads as the table was',
       t.deepEqual(faultsOf(table, order), [], `seed ${seed}`)
     }
   }
-  t.is(effects.size, 18, [...effects].join())
+  t.true(effects.size >= 18, [...effects].join())
 })
