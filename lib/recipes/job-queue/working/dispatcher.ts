@@ -204,7 +204,8 @@ export class Dispatcher implements Holder, QueueListener {
       this.#owner ??= await createOwner(session, queue.log)
       let offer: { readonly wanted: number; readonly jobs: readonly Job[] } | undefined
       const write = queue.writes.submit(() => {
-        offer = this.#offer()
+        // This must be the test of `request`, or the two would call each other without end.
+        this.#withTable(() => (offer = this.#offer()))
         return offer && takeOf(this.#owner!, offer.wanted, offer.jobs)
       })
       this.#write = write
@@ -236,8 +237,7 @@ export class Dispatcher implements Holder, QueueListener {
   #offer(): { readonly wanted: number; readonly jobs: readonly Job[] } | undefined {
     const { copy } = this.queue
     const [wanted, ending] = [this.#wanted, this.#ending.splice(0)]
-    if (wanted === 0 || this.#owner === undefined || !this.session.alive || !copy.isCurrent)
-      return undefined
+    if (wanted === 0 || this.#owner === undefined || !this.session.alive) return undefined
     copy.order.advance(copy.now())
     const spare = Math.min(Math.round(this.#spare), 8 * wanted + 32)
     const jobs = copy.order.first(wanted + spare, ending)

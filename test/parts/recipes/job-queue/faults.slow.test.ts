@@ -147,3 +147,7 @@ test('no job is lost, runs beside its key or out of order, and nothing is left b
   t.timeout(60_000 * count)
   for (let seed = 1; seed <= count; seed++) t.deepEqual(await runSeed(seed), [], `seed ${seed}`)
 })
+
+test('a client whose copy lags waits for it, and does not spin', async (t) => {
+  t.deepEqual(await runSeed(17), [])
+})
