@@ -370,14 +370,14 @@ function takeOne(dispatcher: Dispatcher, signals: readonly AbortSignal[]): Promi
   for (const signal of signals) throwIfAborted(signal)
   const stops: (() => void)[] = []
   return new Promise<Attempt>((resolve, reject) => {
-    const taker = {
+    const receiver = {
       capacity: 1,
       deaths: Infinity,
-      onTaken: (taken: Attempt) => ((taker.capacity = 0), resolve(taken)),
-      onError: (error: unknown) => ((taker.capacity = 0), reject(error)),
+      onTaken: (taken: Attempt) => ((receiver.capacity = 0), resolve(taken)),
+      onError: (error: unknown) => ((receiver.capacity = 0), reject(error)),
     }
-    stops.push(...signals.map((signal) => onAbort(signal, () => taker.onError(signal.reason))))
-    stops.push(dispatcher.add(taker))
+    stops.push(...signals.map((signal) => onAbort(signal, () => receiver.onError(signal.reason))))
+    stops.push(dispatcher.add(receiver))
   }).finally(() => {
     for (const stop of stops) stop()
   })

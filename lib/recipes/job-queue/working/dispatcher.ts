@@ -42,7 +42,7 @@ const FULL_MS = 500
 const REFUSALS_MAX = 20
 
 /** A worker, or a call that waits for one job. */
-export interface Taker {
+export interface Receiver {
   /** The number of jobs that it could start now. */
   readonly capacity: number
   /** The crashes after which it may give a job up. With 1, it does so whatever was the cause. */
@@ -57,7 +57,7 @@ export class Dispatcher implements Holder, QueueListener {
   readonly queue: OpenQueue
   isWaiting = false
   readonly #users: Users
-  readonly #takers = new Set<Taker>()
+  readonly #receivers = new Set<Receiver>()
   /** The attempts whose runs must not be released, each with the function to call at its end. */
   readonly #attempts = new Map<Attempt, () => void>()
   /** The jobs whose attempts the next batch ends. */
@@ -99,14 +99,14 @@ export class Dispatcher implements Holder, QueueListener {
     )
   }
 
-  /** @returns The function that removes the taker. */
-  add(taker: Taker): () => void {
+  /** @returns The function that removes the receiver. */
+  add(receiver: Receiver): () => void {
     const endUse = this.#users.add()
-    this.#takers.add(taker)
+    this.#receivers.add(receiver)
     if (this.session.endReason === undefined) this.onUpdate()
     else this.#onAliveChange()
     return () => {
-      this.#takers.delete(taker)
+      this.#receivers.delete(receiver)
       this.request()
       endUse()
     }
@@ -120,7 +120,7 @@ export class Dispatcher implements Holder, QueueListener {
     this.request()
   }
 
-  /** Call this when a taker's capacity has changed. */
+  /** Call this when a receiver's capacity has changed. */
   request(): void {
     if (this.#isTaking) return
     const wants = this.#wanted > 0 && this.session.alive
@@ -159,7 +159,7 @@ export class Dispatcher implements Holder, QueueListener {
 
   get #wanted(): number {
     let wanted = 0
-    for (const { capacity } of this.#takers) wanted += Math.max(capacity, 0)
+    for (const { capacity } of this.#receivers) wanted += Math.max(capacity, 0)
     return Math.min(wanted, WANTED_MAX)
   }
 
@@ -174,7 +174,8 @@ export class Dispatcher implements Holder, QueueListener {
   }
 
   #fail(error: unknown): void {
-    for (const taker of Array.from(this.#takers)) taker.onError(this.session.endReason ?? error)
+    for (const receiver of Array.from(this.#receivers))
+      receiver.onError(this.session.endReason ?? error)
   }
 
   #setTimer(at: number): void {
@@ -253,7 +254,7 @@ export class Dispatcher implements Holder, QueueListener {
     this.#spare = Math.min(Math.max(SPARE_DECAY * this.#spare, 1.5 * (needed - wanted)), SPARE_MAX)
   }
 
-  /** Reads the values of the jobs that a batch has taken, and gives the jobs to the takers. */
+  /** Reads the values of the jobs that a batch has taken, and gives the jobs to the receivers. */
   async #start(numbers: readonly number[], runId: string, token: number): Promise<void> {
     const { queue, session } = this
     const inRun = (number: number): Job | undefined => {
@@ -269,14 +270,14 @@ export class Dispatcher implements Holder, QueueListener {
     for (const [at, { number }] of jobs.entries()) {
       const [job, value] = [inRun(number), contents[at]?.value]
       if (job === undefined) continue
-      const taker = this.#nextTaker()
+      const receiver = this.#nextReceiver()
       const { owner, isReplaced, isCancelled } = job.run!
       const isOwned = owner === this.#owner && session.alive
       // Only the result of the batch has shown this process all jobs that were put before it.
       const isOvertaken = queue.copy.order.firstPriority < job.priority
-      if (!taker || !value || isReplaced || isCancelled || isOvertaken || !isOwned)
+      if (!receiver || !value || isReplaced || isCancelled || isOvertaken || !isOwned)
         void queue.writes.send(['release', number, runId, null])
-      else taker.onTaken(this.#begin(job, token, value))
+      else receiver.onTaken(this.#begin(job, token, value))
     }
   }
 
@@ -294,12 +295,13 @@ export class Dispatcher implements Holder, QueueListener {
     }
   }
 
-  /** The takers get jobs in rotation. */
-  #nextTaker(): Taker | undefined {
-    for (const taker of this.#takers) {
-      if (taker.capacity <= 0) continue
-      if (this.#takers.size > 1 && this.#takers.delete(taker)) this.#takers.add(taker)
-      return taker
+  /** The receivers get jobs in rotation. */
+  #nextReceiver(): Receiver | undefined {
+    for (const receiver of this.#receivers) {
+      if (receiver.capacity <= 0) continue
+      if (this.#receivers.size > 1 && this.#receivers.delete(receiver))
+        this.#receivers.add(receiver)
+      return receiver
     }
     return undefined
   }
@@ -342,8 +344,8 @@ export class Dispatcher implements Holder, QueueListener {
     if (!session.alive) return
     this.#reviewedAt = session.clock.mono()
     this.#checkOwner()
-    if (this.#takers.size > 0) {
-      const deaths = Math.max(...Array.from(this.#takers, (taker) => taker.deaths))
+    if (this.#receivers.size > 0) {
+      const deaths = Math.max(...Array.from(this.#receivers, (receiver) => receiver.deaths))
       for (const job of orphansOf(queue.log, table))
         void queue.writes.send(...expiryOf(table, job, deaths))
     }

@@ -18,7 +18,7 @@ import { failureNote, resultNote } from '../stored/notes.js'
 import { OpenQueue } from '../stored/open-queue.js'
 import type { Attempt } from './attempt.js'
 import { Dispatcher } from './dispatcher.js'
-import type { Taker } from './dispatcher.js'
+import type { Receiver } from './dispatcher.js'
 import { callJob } from './job-call.js'
 import type { JobFunction } from './job-call.js'
 import { crashReason, hasRivals } from './owners.js'
@@ -49,7 +49,7 @@ export interface WorkPlan extends JobFunction {
   readonly showsPresence: boolean
 }
 
-export class Worker implements Taker {
+export class Worker implements Receiver {
   /** The session of the queue, which may resume. */
   readonly #session: Coordinator
   readonly #path: string
