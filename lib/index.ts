@@ -57,14 +57,14 @@ export type {
 } from './app/session/handle.js'
 export type { SessionOptions } from './app/session/calls/origin.js'
 export type { JobContext, PutContext } from './app/api/job-channels.js'
-export type { ListedItem } from './recipes/queue/management/item-details.js'
-export type { CompletedItem } from './recipes/queue/outcomes/completed-jobs.js'
+export type { ListedItem } from './recipes/queue/listed-item.js'
+export type { CompletedItem } from './recipes/queue/listed-item.js'
 export type {
   QueueSchedule,
   QueueScheduleOptions,
   ScheduleTimes,
 } from './recipes/queue/schedules/schedule-options.js'
-export type { RetryDelay } from './recipes/queue/consuming/retries.js'
+export type { RetryDelay } from './recipes/queue/options/retry-options.js'
 export type { RequestContext } from './app/api/diagnostics.js'
 export type { ElectionMessage, FsyncMessage, SnapshotMessage } from './app/view/replica-traces.js'
 export { op } from './app/api/op.js'

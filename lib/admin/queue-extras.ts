@@ -3,8 +3,8 @@ import type { Coordinator } from '../app/session/coordinator.js'
 import { joinPath } from '../core/protocol/path.js'
 import { fetchChildren, fetchStat } from '../recipes/common/reads.js'
 import { TIMERS, parseTimer } from '../recipes/queue/schedules/schedule-format.js'
-import { COMPLETED } from '../recipes/queue/znodes/outcome-format.js'
-import { countWorkers } from '../recipes/queue/znodes/worker-format.js'
+import { COMPLETED } from '../recipes/old-queue/znodes/outcome-format.js'
+import { countWorkers } from '../recipes/queue/stored/worker-format.js'
 import { queueOfCompleted } from './queue-paths.js'
 
 /** A schedule is overdue if it has put no job this long after its time. */

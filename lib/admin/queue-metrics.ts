@@ -2,7 +2,7 @@
  * Formats the item counts and ages of queues in the text format of Prometheus, for replicas and for
  * clients.
  */
-import type { QueueCounts } from '../recipes/queue/index/item-scan.js'
+import type { QueueCounts } from '../recipes/queue/listed-item.js'
 import { Smallest } from './console/smallest.js'
 import { compareText } from './console/znode-report.js'
 import type { IsNamed } from './metrics-text.js'

@@ -9,8 +9,12 @@ import {
   parseSchedule,
   parseTimer,
 } from '../recipes/queue/schedules/schedule-format.js'
-import { COMPLETED, PROGRESS, parseCompletedName } from '../recipes/queue/znodes/outcome-format.js'
-import { itemOf, parseItemName } from '../recipes/queue/znodes/queue-format.js'
+import {
+  COMPLETED,
+  PROGRESS,
+  parseCompletedName,
+} from '../recipes/old-queue/znodes/outcome-format.js'
+import { itemOf, parseItemName } from '../recipes/old-queue/znodes/queue-format.js'
 
 /** The name of a completed job starts with its id or a time in ms, unlike a version such as 1.2. */
 const ID_OR_TIME = /^(?:id=|\d{12})/

@@ -15,17 +15,17 @@ import {
   parseItemName,
   pathIn,
   stateOf,
-} from '../recipes/queue/znodes/queue-format.js'
-import type { ItemName, ItemState } from '../recipes/queue/znodes/queue-format.js'
-import type { QueueCounts } from '../recipes/queue/index/item-scan.js'
+} from '../recipes/old-queue/znodes/queue-format.js'
+import type { ItemName, ItemState } from '../recipes/old-queue/znodes/queue-format.js'
+import type { QueueCounts } from '../recipes/queue/listed-item.js'
 import { parseTimer } from '../recipes/queue/schedules/schedule-format.js'
 import { joinPath, nameOf } from '../core/protocol/path.js'
 import { countSchedule } from './queue-extras.js'
 import type { QueueExtras } from './queue-extras.js'
 import { queueOfCompleted, queueOfProgress, queueOfTimer } from './queue-paths.js'
-import { queueOfWorker } from '../recipes/queue/znodes/worker-format.js'
+import { queueOfWorker } from '../recipes/queue/stored/worker-format.js'
 import { inSlices } from './slices.js'
-import { RetryTimes } from '../recipes/queue/znodes/backoff.js'
+import { RetryTimes } from '../recipes/old-queue/znodes/backoff.js'
 
 export interface QueueFigures extends QueueExtras {
   readonly path: string

@@ -19,7 +19,7 @@ import {
   pathIn,
   pauseEndOf,
   rankOf,
-} from '../../recipes/queue/znodes/queue-format.js'
+} from '../../recipes/old-queue/znodes/queue-format.js'
 import { QueueTally } from '../queue-tally.js'
 import type { CountedItem, QueueFigures } from '../queue-tally.js'
 import { inSlices } from '../slices.js'

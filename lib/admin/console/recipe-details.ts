@@ -24,8 +24,8 @@ import {
   RETRIES,
   markerPathsOf,
   decodeMarker,
-} from '../../recipes/queue/znodes/queue-format.js'
-import type { ItemName, Markers } from '../../recipes/queue/znodes/queue-format.js'
+} from '../../recipes/old-queue/znodes/queue-format.js'
+import type { ItemName, Markers } from '../../recipes/old-queue/znodes/queue-format.js'
 import { showTypedData } from '../shown-value.js'
 import type { Session } from '../../app/session/session.js'
 import { READ_REFUSED, ignore, ignoring } from '../../app/api/ignored-errors.js'

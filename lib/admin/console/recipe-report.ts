@@ -5,8 +5,8 @@
  * into holders and waiters, and recipe-details.ts reads the rest.
  */
 import { codeOf } from '../../core/base/kind.js'
-import { itemPath, parseItemName } from '../../recipes/queue/znodes/queue-format.js'
-import type { QueueCounts } from '../../recipes/queue/index/item-scan.js'
+import { itemPath, parseItemName } from '../../recipes/old-queue/znodes/queue-format.js'
+import type { QueueCounts } from '../../recipes/queue/listed-item.js'
 import type { Session } from '../../app/session/session.js'
 import type { Visibility } from '../../app/view/visibility.js'
 import { wholeState } from '../../app/view/whole-state.js'
@@ -46,7 +46,7 @@ import { recipeZnodeOf, kazooLockZnodes } from './recipe-znodes.js'
 import type { Contender, RecipeKind, RecipeZnode } from './recipe-znodes.js'
 import { pathMatcher } from './text-match.js'
 import { compareText } from './znode-report.js'
-import { RetryTimes } from '../../recipes/queue/znodes/backoff.js'
+import { RetryTimes } from '../../recipes/old-queue/znodes/backoff.js'
 
 export const RECIPE_PARAMETERS: readonly string[] = [
   'path',

@@ -16,12 +16,12 @@ import {
   isKeepAliveOrRegistration,
   parseDeadLetter,
   parseItemName,
-} from '../../recipes/queue/znodes/queue-format.js'
-import type { ItemName } from '../../recipes/queue/znodes/queue-format.js'
+} from '../../recipes/old-queue/znodes/queue-format.js'
+import type { ItemName } from '../../recipes/old-queue/znodes/queue-format.js'
 import type { ZnodeEntry } from '../../app/view/whole-state.js'
-import { CANCELLED } from '../../recipes/queue/znodes/outcome-format.js'
+import { CANCELLED } from '../../recipes/old-queue/znodes/outcome-format.js'
 import { queueOfCompleted, queueOfProgress, queueOfSchedule, queueOfTimer } from '../queue-paths.js'
-import { queueOfWorker } from '../../recipes/queue/znodes/worker-format.js'
+import { queueOfWorker } from '../../recipes/queue/stored/worker-format.js'
 import { ignore } from '../../app/api/ignored-errors.js'
 
 export type RecipeKind =

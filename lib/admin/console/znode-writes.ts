@@ -3,7 +3,7 @@
  * letter.
  */
 import type { IncomingMessage } from 'node:http'
-import { fetchDeadLetter } from '../../recipes/queue/management/dead-letter.js'
+import { fetchDeadLetter } from '../../recipes/old-queue/management/dead-letter.js'
 import { abortable } from '../../recipes/common/requests.js'
 import { argumentError, badArguments } from '../../app/api/arguments.js'
 import { outcomeUnknown } from '../../app/api/refusal.js'
@@ -12,7 +12,7 @@ import { timeoutSignal } from '../../shell/time/real-time.js'
 import { json } from '../answer.js'
 import type { Answer } from '../answer.js'
 import { Query } from './query.js'
-import { parseDeadLetter } from '../../recipes/queue/znodes/queue-format.js'
+import { parseDeadLetter } from '../../recipes/old-queue/znodes/queue-format.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 
 /** The greatest size of a znode's data. */

@@ -1,6 +1,6 @@
 /** Keeps `vivarium import` from destroying the keys and jobs that its target already has. */
 import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
-import { DELIVERIES, itemOf, parseItemName } from '../../recipes/queue/znodes/queue-format.js'
+import { DELIVERIES, itemOf, parseItemName } from '../../recipes/old-queue/znodes/queue-format.js'
 import { ignoreMissing } from '../commands/read.js'
 import type { ZnodeReader } from '../connection/znode-reader.js'
 import { truncate } from './export-format.js'

@@ -8,7 +8,7 @@
  * duration in the same way. *Target* means the ensemble that is imported into.
  */
 import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
-import { itemNamePrefix, pauseEndOf } from '../../recipes/queue/znodes/queue-format.js'
+import { itemNamePrefix, pauseEndOf } from '../../recipes/old-queue/znodes/queue-format.js'
 import { chunksOf, ignoreMissing } from '../commands/read.js'
 import type { ZnodeReader } from '../connection/znode-reader.js'
 import type { Write } from './import-requests.js'

@@ -12,7 +12,7 @@
  */
 import { queueOfCompleted } from '../../admin/queue-paths.js'
 import { nameOf, parentOf } from '../../core/protocol/path.js'
-import { COMPLETED } from '../../recipes/queue/znodes/outcome-format.js'
+import { COMPLETED } from '../../recipes/old-queue/znodes/outcome-format.js'
 import {
   DEAD_LETTERS,
   ITEM_PREFIX,
@@ -23,8 +23,8 @@ import {
   isMarker,
   parseItemName,
   pauseEndOf,
-} from '../../recipes/queue/znodes/queue-format.js'
-import type { ItemName } from '../../recipes/queue/znodes/queue-format.js'
+} from '../../recipes/old-queue/znodes/queue-format.js'
+import type { ItemName } from '../../recipes/old-queue/znodes/queue-format.js'
 import { decodeCommands } from '../../recipes/store/key-commands.js'
 import type { StoredCommands } from '../../recipes/store/key-commands.js'
 import { parseZnodeName } from '../../recipes/log/log-znodes.js'

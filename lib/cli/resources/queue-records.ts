@@ -1,7 +1,7 @@
 /** Turns a queue's jobs into full records, and into short rows for tables. */
 import { showTyped, showTypedData } from '../../admin/shown-value.js'
-import type { ListedItem } from '../../recipes/queue/management/item-details.js'
-import type { CompletedItem } from '../../recipes/queue/outcomes/completed-jobs.js'
+import type { ListedItem } from '../../recipes/queue/listed-item.js'
+import type { CompletedItem } from '../../recipes/queue/listed-item.js'
 import { tryParseJson, findRoundedInteger } from '../json-values.js'
 import { CELL_LENGTH } from './error-groups.js'
 import { excerpt } from './records.js'

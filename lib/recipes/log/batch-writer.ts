@@ -7,6 +7,7 @@ import { nameOf } from '../../core/protocol/path.js'
 import type { Op } from '../../app/api/op.js'
 import { refusalError } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
+import { failedOp } from '../common/multis.js'
 import { createParent } from '../common/parents.js'
 import type { SharedRequest } from '../common/timeouts.js'
 import { debugLogOf } from './debug-log.js'
@@ -102,6 +103,7 @@ export class BatchWriter {
           this.#written = number
           return results
         } catch (error) {
+          if ((failedOp(ops, error) ?? ops[0]) !== ops[0]) throw error
           if (codeOf(error) === 'NODE_EXISTS' && mayRename && source.markExhausted()) {
             ops = opsOf()
             mayRename = false

@@ -4,11 +4,14 @@
  * They must be classes. After one burst of calls, V8 would allocate all objects of a literal in the
  * old generation (pretenuring), where each keeps its promises alive until a full collection.
  */
+import type { Op } from '../../app/api/op.js'
 import type { BatchedCall } from '../common/timeouts.js'
 
 /** A call that waits for the result of its command. */
 export interface LogWrite {
   readonly answer: BatchedCall<unknown>
+  /** Further operations of its multi. They can fail, so such a call gets a batch of its own. */
+  readonly ops?: readonly Op[] | undefined
 }
 
 /** A call that waits until the local copy is up to date. */

@@ -255,7 +255,8 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
       if (answer.isOpen) {
         const count = writes.length + reads.length
         const isApart =
-          isOutage && (answer.isTimed || (writes[0] ?? reads[0])?.answer.isTimed === true)
+          (isOutage && (answer.isTimed || (writes[0] ?? reads[0])?.answer.isTimed === true)) ||
+          (!(call instanceof Read) && (call.ops ?? writes[0]?.ops) !== undefined)
         if (count === COMMANDS_MAX || ((bytes > bytesMax || isApart) && count > 0)) break
         if (call instanceof Read) reads.push(call)
         else writes.push(call)
@@ -337,6 +338,7 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
     const opsOf = (): Op[] => [
       createBatch(this.log, batch.commands, acked, batchId),
       ...(batch.ops ?? []),
+      ...(calls[0]?.ops ?? []),
       ...reserving,
     ]
     const ops = opsOf()

@@ -4,7 +4,7 @@ import { Deferred } from '../../../lib/app/api/deferred.js'
 import type { Coordinator } from '../../../lib/index.js'
 import { Queue } from '../../../lib/recipes/index.js'
 import type { ListedItem, PutOnceOptions, QueueState } from '../../../lib/recipes/index.js'
-import { TICK_MS } from '../../../lib/recipes/queue/index/due-timer.js'
+import { TICK_MS } from '../../../lib/recipes/queue/schedules/due-timer.js'
 import { collect, finished } from '../stage.js'
 import type { Bench } from './scenario.js'
 

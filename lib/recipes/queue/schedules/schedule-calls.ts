@@ -13,14 +13,13 @@ import { abortable } from '../../common/requests.js'
 import { serialized } from '../../common/serialize.js'
 import { inSlices } from '../../common/slices.js'
 import { checkCron } from '../../jobs/cron.js'
-import { logQueue } from '../queue-log.js'
-import { multiInFolders } from '../znodes/queue-folders.js'
-import { RACE_CODES, pathIn } from '../znodes/queue-format.js'
+import { logQueue } from '../stored/debug-log.js'
 import {
   SCHEDULES,
   listedSchedule,
   newRevision,
   parseSchedule,
+  pathIn,
   recordPath,
   scheduleWrites,
   timerPath,
@@ -29,6 +28,7 @@ import type { StoredSchedule } from './schedule-format.js'
 import type { Definition, QueueSchedule } from './schedule-options.js'
 import { fetchSharedNow, firstPosition, firstTime } from './schedule-times.js'
 import type { Position } from './schedule-times.js'
+import { RACE_CODES, multiInFolders } from './schedule-writes.js'
 
 /** A worker's multi has the data twice, and must fit into one request of any kind of session. */
 const DATA_BYTES_MAX = 256 * 1024
@@ -53,7 +53,6 @@ export async function storeSchedule(
   target: Target,
   asked: Definition,
   given: Data,
-  isTemporary: boolean,
 ): Promise<boolean> {
   const { session, queue, signal } = target
   const { id, timeZone, missed } = asked
@@ -87,7 +86,7 @@ export async function storeSchedule(
     const lastAt = old?.lastAt
     const revision = newRevision(session)
     const skipped = definition.overlap === false ? old?.skipped : undefined
-    const schedule = { definition, data, isTemporary, revision, nextAt, lastAt, skipped, settled }
+    const schedule = { definition, data, revision, nextAt, lastAt, skipped, settled }
     return scheduleWrites(queue, schedule, found ? 'setData' : 'create')
   })
   logQueue(session, queue, "schedule '%s' %s", id, isChanged ? 'was stored' : 'is unchanged')
@@ -147,7 +146,7 @@ function change(
       if (writes === undefined) return false
       const ops = [...(found?.guard ?? []), ...writes]
       try {
-        const send = (): Promise<unknown> => multiInFolders(session, ops, true, signal)
+        const send = (): Promise<unknown> => multiInFolders(session, ops, signal)
         await (found ? send() : sendCreation({ session, queue, signal }, send))
         return true
       } catch (error) {

@@ -16,9 +16,9 @@ import { shortName } from '../../../app/api/short-name.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { dateOf } from '../../common/date.js'
 import type { Range } from '../../jobs/settled-times.js'
-import { parseObject, pathIn } from '../znodes/queue-format.js'
 import { checkDefinition } from './schedule-options.js'
 import type { Definition, QueueSchedule } from './schedule-options.js'
+import { joinPath } from '../../../core/protocol/path.js'
 
 export const SCHEDULES = 'schedules'
 export const TIMERS = 'timers'
@@ -32,8 +32,6 @@ const NO_OVERLAP = '-'
 export interface StoredSchedule {
   readonly definition: Definition
   readonly data: Buffer
-  /** True if the jobs are temporary items. */
-  readonly isTemporary: boolean
   /** Unique for each call that has changed the schedule, and each time that it was set back. */
   readonly revision: string
   /** This field and the next are in ms since 1970. */
@@ -47,6 +45,14 @@ export interface StoredSchedule {
 
 export function newRevision(session: Coordinator): string {
   return session.uniqueId().join('-')
+}
+
+export function pathIn(
+  queue: string,
+  folder: typeof SCHEDULES | typeof TIMERS,
+  name: string,
+): string {
+  return `${joinPath(queue, folder)}/${name}`
 }
 
 export function recordPath(queue: string, id: string): string {
@@ -80,26 +86,20 @@ export function scheduleWrites(
 /** @returns `undefined` if the record is invalid, for example after a manual edit. */
 export function parseSchedule(record: Buffer): StoredSchedule | undefined {
   const end = record.indexOf('\n') + 1
-  const fields = parseObject<Definition & StoredSchedule>(record.subarray(0, end))
-  const { id, when, isTemporary = false, revision, nextAt, lastAt, skipped } = fields
-  if (typeof revision !== 'string' || !/^[\d-]{1,64}$/.test(revision)) return undefined
-  if (!isTime(nextAt) || (lastAt !== undefined && !isTime(lastAt))) return undefined
-  if (skipped !== undefined && !Number.isSafeInteger(skipped)) return undefined
-  const overlap = fields.overlap ?? !revision.endsWith(NO_OVERLAP)
   try {
-    const definition = checkDefinition(id, when, { ...fields, overlap })
-    return {
-      definition,
-      data: record.subarray(end),
-      isTemporary,
-      revision,
-      nextAt,
-      lastAt,
-      skipped,
-      settled: areRanges(fields.settled) ? fields.settled : undefined,
+    const fields = {
+      ...(JSON.parse(record.toString('utf8', 0, end)) as Partial<Definition & StoredSchedule>),
     }
+    const { id, when, revision, nextAt, lastAt, skipped } = fields
+    if (typeof revision !== 'string' || !/^[\d-]{1,64}$/.test(revision)) return undefined
+    if (!isTime(nextAt) || (lastAt !== undefined && !isTime(lastAt))) return undefined
+    if (skipped !== undefined && !Number.isSafeInteger(skipped)) return undefined
+    const overlap = fields.overlap ?? !revision.endsWith(NO_OVERLAP)
+    const definition = checkDefinition(id, when, { ...fields, overlap })
+    const settled = areRanges(fields.settled) ? fields.settled : undefined
+    return { definition, data: record.subarray(end), revision, nextAt, lastAt, skipped, settled }
   } catch (error) {
-    return ignore(error, 'parse a schedule', 'BAD_ARGUMENTS')
+    return ignore(error, 'parse a schedule', 'SyntaxError', 'BAD_ARGUMENTS')
   }
 }
 

@@ -11,9 +11,9 @@ import {
 import { dateOf } from '../../common/date.js'
 import { checkMissed } from '../../jobs/schedule.js'
 import type { MissedRuns } from '../../jobs/schedule.js'
-import { DELAY_MS_MAX } from '../index/delay-scheduler.js'
-import { checkPut } from '../queue-options.js'
-import type { PutOptions } from '../queue-options.js'
+import { DELAY_MS_MAX } from '../options/delays.js'
+import { checkPut } from '../options/put-options.js'
+import type { PutOptions } from '../options/put-options.js'
 
 /** A change of a schedule reads and writes between two of its times, and must fit in there. */
 const EVERY_MS_MIN = 1000
@@ -132,7 +132,7 @@ export function checkDefinition(
   const { timeZone = 'UTC', missed = 'once', overlap, key, attempts, retryDelay } = options
   checkMissed(missed)
   checkBoolean('overlap', overlap)
-  const { priority } = checkPut('', options, { isTemporary: false, signal: undefined })
+  const { priority } = checkPut(options)
   const rest = {
     missed,
     priority,

@@ -5,19 +5,19 @@ import { warnOnce } from '../../../app/api/warning.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { timeText } from '../../common/date.js'
 import { fetchZnode } from '../../common/reads.js'
-import { logQueue } from '../queue-log.js'
-import { multiInFolders } from '../znodes/queue-folders.js'
-import { pathIn } from '../znodes/queue-format.js'
+import { logQueue } from '../stored/debug-log.js'
 import {
   SCHEDULES,
   TIMERS,
   newRevision,
   parseSchedule,
+  pathIn,
   parseTimer,
   scheduleWrites,
   timerPath,
 } from './schedule-format.js'
 import { isAhead, rewoundPosition } from './schedule-times.js'
+import { multiInFolders } from './schedule-writes.js'
 
 /**
  * Writes nothing unless the schedule is ahead of the clock. Leaves a stray timer or an invalid
@@ -55,11 +55,7 @@ export async function rewindIfAhead(
   }
   const next = { ...schedule, ...position, revision: newRevision(session) }
   const writes = scheduleWrites(queue, next, 'setData')
-  await multiInFolders(
-    session,
-    [checkUnchanged(path, found.stat), op.delete(timer), ...writes],
-    true,
-  )
+  await multiInFolders(session, [checkUnchanged(path, found.stat), op.delete(timer), ...writes])
   const nextAt = timeText(next.nextAt)
   logQueue(session, queue, "schedule '%s' goes back from %s to %s", definition.id, was, nextAt)
   const message = `the leader's clock was set back, and now shows ${clock}. So ${subject} continues with ${nextAt} instead of ${was}`

@@ -11,25 +11,23 @@ import { codeOf } from '../../../core/base/kind.js'
 import { Random } from '../../../core/base/random.js'
 import { SlotHeap } from '../../../core/base/slot-heap.js'
 import type { Slotted } from '../../../core/base/slot-heap.js'
-import { joinPath } from '../../../core/protocol/path.js'
 import { withoutContext } from '../../../app/api/caller-context.js'
 import { INTERRUPTED } from '../../../app/api/ignored-errors.js'
 import { errorName } from '../../../app/api/log.js'
 import { warnOnce } from '../../../app/api/warning.js'
 import { Users, perPath } from '../../common/per-path.js'
-import { fetchStat } from '../../common/reads.js'
 import { LATE_MS_MAX } from '../../jobs/schedule.js'
-import { DueTimer, TICK_MS } from '../index/due-timer.js'
-import { watchFolders } from '../index/folder-watcher.js'
-import type { FolderWatcher } from '../index/folder-watcher.js'
-import type { QueueIndex } from '../index/queue-index.js'
-import { logQueue } from '../queue-log.js'
-import { RACE_CODES } from '../znodes/queue-format.js'
-import { TIMERS, parseTimer } from './schedule-format.js'
+import { DueTimer, TICK_MS } from './due-timer.js'
+import { logQueue } from '../stored/debug-log.js'
+import { parseTimer } from './schedule-format.js'
 import { rewindIfAhead } from './schedule-rewind.js'
 import { fetchNow } from './schedule-times.js'
 import { putScheduled } from './scheduled-put.js'
 import type { Readings } from './schedule-times.js'
+import { RACE_CODES } from './schedule-writes.js'
+import { watchTimers } from './timer-watch.js'
+import type { OpenQueue } from '../stored/open-queue.js'
+import type { Coordinator } from '../../../app/session/coordinator.js'
 
 /** The number of puts in flight. */
 const BATCH_MAX = 64
@@ -50,24 +48,29 @@ interface Timer extends Slotted {
 }
 
 /**
- * Runs the queue's schedules until the returned function is called. Keep the index open so long.
+ * Runs the queue's schedules until the returned function is called. Keep the queue open so long.
+ *
+ * @param session The present session of the queue's own.
  */
-export function runSchedules(index: QueueIndex): () => void {
-  return perPath(index.session, ScheduleRunner, 'namespace')
-    .ensure(index.queue, (forget) => withoutContext(() => new ScheduleRunner(index, forget)))
+export function runSchedules(session: Coordinator, queue: OpenQueue): () => void {
+  return perPath(session, ScheduleRunner, 'namespace')
+    .ensure(queue.path, (forget) =>
+      withoutContext(() => new ScheduleRunner(session, queue, forget)),
+    )
     .users.add()
 }
 
 class ScheduleRunner {
   readonly users: Users
-  readonly #index: QueueIndex
+  readonly #session: Coordinator
+  readonly #queue: OpenQueue
   readonly #byName = new Map<string, Timer>()
   readonly #inOrder = new SlotHeap<Timer>((left, right) => left.dueAt - right.dueAt)
   readonly #unexamined = new Set<Timer>()
   readonly #alarm: DueTimer
   readonly #random: Random
   /** `undefined` after the watch has failed. */
-  #watcher: FolderWatcher | undefined
+  #stopWatching: (() => void) | undefined
   /** See `Readings`. */
   #since: number | undefined
   #isBusy = false
@@ -82,40 +85,38 @@ class ScheduleRunner {
   /** Like `#restsUntil`, but only for examinations, whose failure must not delay the jobs. */
   #examinesAt = -Infinity
 
-  constructor(index: QueueIndex, forget: () => void) {
-    const { session } = index
-    this.#index = index
+  constructor(session: Coordinator, queue: OpenQueue, forget: () => void) {
+    this.#session = session
+    this.#queue = queue
     this.#alarm = new DueTimer(session.clock, () => void this.#wake())
     this.#random = new Random(Number(BigInt.asUintN(48, BigInt(session.id))))
     this.users = new Users(session, () => {
       forget()
-      this.#watcher?.stop()
+      this.#stopWatching?.()
       this.#alarm.cancel()
     })
     this.#watch()
   }
 
   #watch(): void {
-    const { session, queue } = this.#index
+    const [session, queue] = [this.#session, this.#queue.path]
     const onEnd = (error: unknown): void => {
-      this.#watcher?.stop()
-      this.#watcher = undefined
+      this.#stopWatching?.()
+      this.#stopWatching = undefined
       for (const name of this.#byName.keys()) this.#onName(name, false)
       this.#report(error, 'watch the schedules')
       this.#rest(RETRY_MS)
       this.#setAlarm()
     }
     try {
-      this.#watcher = watchFolders(session, queue, {
-        folders: [TIMERS],
-        onItem: () => undefined,
-        onName: (_, name, isThere) => this.#onName(name, isThere),
+      this.#stopWatching = watchTimers(session, queue, {
         known: () => this.#byName.keys(),
-        onUpdate: () => this.#setAlarm(),
+        onName: (name, isThere) => {
+          this.#onName(name, isThere)
+          this.#setAlarm()
+        },
         onEnd,
       })
-      // A replica's watcher takes a folder that it may not read for an empty one.
-      if (session.hasWholeTree) fetchStat(session, joinPath(queue, TIMERS)).catch(onEnd)
     } catch (error) {
       onEnd(error)
     }
@@ -142,7 +143,7 @@ class ScheduleRunner {
    * a schedule waits, the clock is read regularly, because it may be set forward again.
    */
   get #readAt(): number {
-    const { clock } = this.#index.session
+    const { clock } = this.#session
     const { first } = this.#inOrder
     if (first === undefined) return Infinity
     const isSetBack = clock.wall() - clock.mono() < this.#wallOffsetMs - LATE_MS_MAX
@@ -152,15 +153,17 @@ class ScheduleRunner {
   }
 
   get #waitMs(): number {
-    const mono = this.#index.session.clock.mono()
+    const mono = this.#session.clock.mono()
     const restMs = this.#restsUntil - mono
-    if (this.#watcher === undefined) return restMs
+    if (this.#stopWatching === undefined) return restMs
     const examineMs = this.#unexamined.size > 0 ? this.#examinesAt - mono : Infinity
     return Math.max(Math.min(this.#readAt - this.#alarm.now, examineMs), restMs)
   }
 
   get #mayPut(): boolean {
-    return !this.users.isOver && this.#index.hasLoaded && !this.#index.isPaused
+    if (this.users.isOver) return false
+    const { table, copy } = this.#queue
+    return table !== undefined && table.pausedUntil <= copy.now()
   }
 
   #setAlarm(): void {
@@ -170,7 +173,7 @@ class ScheduleRunner {
   }
 
   #rest(durationMs: number): void {
-    this.#restsUntil = this.#index.session.clock.mono() + durationMs
+    this.#restsUntil = this.#session.clock.mono() + durationMs
   }
 
   async #wake(): Promise<void> {
@@ -178,7 +181,7 @@ class ScheduleRunner {
     this.#restsUntil = -Infinity
     this.#isBusy = true
     try {
-      if (this.#watcher === undefined) this.#watch()
+      if (this.#stopWatching === undefined) this.#watch()
       else if (this.#mayPut) {
         if (this.#readAt <= this.#alarm.now) await this.#putDue()
         await this.#examineSome()
@@ -196,7 +199,7 @@ class ScheduleRunner {
 
   /** Reads the leader's clock, and corrects the estimate. */
   async #readClock(): Promise<Readings> {
-    const { session, queue } = this.#index
+    const [session, queue] = [this.#session, this.#queue.path]
     const { clock } = session
     const [begunAt, expected] = [clock.mono(), this.#alarm.now]
     const now = await fetchNow(session, queue)
@@ -213,7 +216,7 @@ class ScheduleRunner {
   }
 
   async #putDue(): Promise<void> {
-    const { clock } = this.#index.session
+    const { clock } = this.#session
     const begunAt = clock.mono()
     const elapsedMs = (): number => clock.mono() - begunAt
     const readings = await this.#readClock()
@@ -238,7 +241,7 @@ class ScheduleRunner {
   /** Resolves with false after an error other than a lost race. */
   async #put(timer: Timer, readings: Readings, retryAt: () => number): Promise<boolean> {
     try {
-      await putScheduled(this.#index.session, this.#index.queue, timer.name, readings)
+      await putScheduled(this.#session, this.#queue, timer.name, readings)
       return true
     } catch (error) {
       if (RACE_CODES.includes(codeOf(error))) return true
@@ -253,7 +256,7 @@ class ScheduleRunner {
 
   /** Examines one batch, so that due timers need not wait for all. */
   async #examineSome(): Promise<void> {
-    const { session, queue } = this.#index
+    const [session, queue] = [this.#session, this.#queue.path]
     if (session.clock.mono() < this.#examinesAt || !this.#mayPut) return
     const estimate = this.#alarm.now
     const batch: Timer[] = []
@@ -282,7 +285,7 @@ class ScheduleRunner {
   }
 
   #report(error: unknown, action: string): void {
-    const { session, queue } = this.#index
+    const [session, queue] = [this.#session, this.#queue.path]
     if (session.endReason !== undefined) return this.users.end()
     const name = errorName(error)
     logQueue(session, queue, 'could not %s: %s', action, name)

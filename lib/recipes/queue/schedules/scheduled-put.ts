@@ -1,31 +1,17 @@
 /** Puts the job of a schedule that is due, in the txn that advances the schedule. */
-import { codeOf } from '../../../core/base/kind.js'
-import { joinPath } from '../../../core/protocol/path.js'
-import { nextNumberOf } from '../../../core/protocol/sequence.js'
 import { ZooKeeperError } from '../../../core/protocol/zookeeper-error.js'
 import { checkUnchanged, op } from '../../../app/api/op.js'
 import type { Op } from '../../../app/api/op.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { timeText } from '../../common/date.js'
-import { failedOp } from '../../common/multis.js'
 import { fetchStat, fetchZnode } from '../../common/reads.js'
-import { checkCapacity, countPut } from '../producing/capacity.js'
-import { log, logQueue } from '../queue-log.js'
-import { checkPut } from '../queue-options.js'
-import { multiInFolders } from '../znodes/queue-folders.js'
-import {
-  ITEMS,
-  TEMPORARY_ITEMS,
-  idMarkerOf,
-  itemCreation,
-  markerCreations,
-  pathIn,
-} from '../znodes/queue-format.js'
+import { log, logQueue } from '../stored/debug-log.js'
 import {
   SCHEDULES,
   TIMERS,
   parseSchedule,
   parseTimer,
+  pathIn,
   recordPath,
   scheduleWrites,
   timerPath,
@@ -34,6 +20,9 @@ import type { StoredSchedule } from './schedule-format.js'
 import { jobIdOf } from './schedule-options.js'
 import { dueTimes } from './schedule-times.js'
 import type { Readings } from './schedule-times.js'
+import { multiInFolders } from './schedule-writes.js'
+import type { OpenQueue } from '../stored/open-queue.js'
+import { putCommand } from '../stored/put-command.js'
 
 /**
  * @param name The name of a timer whose time is not after `readings.now`.
@@ -41,10 +30,11 @@ import type { Readings } from './schedule-times.js'
  */
 export async function putScheduled(
   session: Coordinator,
-  queue: string,
+  open: OpenQueue,
   name: string,
   readings: Readings,
 ): Promise<void> {
+  const queue = open.path
   const timer = pathIn(queue, TIMERS, name)
   const path = pathIn(queue, SCHEDULES, parseTimer(name)!.record)
   const found = await fetchZnode(session, path)
@@ -58,66 +48,30 @@ export async function putScheduled(
     return removeStray(session, timer, isMissing ? [check, op.create(current, '')] : [])
   }
   const { time: due, nextAt, settled } = dueTimes(schedule, readings)
-  const isSkipped = due !== undefined && (await waitsForLastJob(session, queue, schedule))
+  const isSkipped = due !== undefined && (await waitsForLastJob(open, schedule))
   const time = isSkipped ? undefined : due
   const skipped = isSkipped ? (schedule.skipped ?? 0) + 1 : schedule.skipped
   const next = { ...schedule, nextAt, lastAt: time ?? schedule.lastAt, skipped, settled }
   const writes = nextAt === Infinity ? [op.delete(path)] : scheduleWrites(queue, next, 'setData')
   const advance = [check, op.delete(timer), ...writes]
-  const job =
-    time === undefined ? [] : await jobCreation(session, queue, schedule, time, found.stat.mzxid)
-  const ops = [...advance, ...job]
-  try {
-    const made = (await multiInFolders(session, ops, schedule.isTemporary)).at(-1)
-    if (job.length > 0 && made?.kind === 'create') countPut(session, queue, made.path)
-  } catch (error) {
-    if (codeOf(error) !== 'NODE_EXISTS' || failedOp(ops, error) !== job[0]) throw error
-    // The program has put a job with that id, which counts as the job of this time.
-    await multiInFolders(session, advance, true)
+  const { definition, data } = schedule
+  if (time === undefined) await multiInFolders(session, advance)
+  else {
+    // If the program has put a job with that id, it counts as the job of this time.
+    const put = putCommand(data.length, { ...definition, id: jobIdOf(definition.id, time) })
+    await open.writes.sendWith(advance, put, data)
   }
   if (log.isEnabled) logAdvance(session, queue, schedule, next)
 }
 
-/**
- * A job keeps its id marker in every state and under every name, until it ends. This read follows
- * those of the clock and the record, so it is older than neither the due time nor the last put.
- */
+/** This read follows those of the clock and the record, so it is older than neither. */
 async function waitsForLastJob(
-  session: Coordinator,
-  queue: string,
+  open: OpenQueue,
   { definition, lastAt }: StoredSchedule,
 ): Promise<boolean> {
   if (definition.overlap !== false || lastAt === undefined) return false
-  const marker = pathIn(queue, TEMPORARY_ITEMS, idMarkerOf(jobIdOf(definition.id, lastAt)))
-  return (await fetchStat(session, marker)) !== null
-}
-
-/**
- * The first operation creates the id marker.
- *
- * @param zxid That of the record's last write. It makes the names unique together with a count,
- *   because an import can write many records in one txn.
- */
-async function jobCreation(
-  session: Coordinator,
-  queue: string,
-  { definition, data, isTemporary }: StoredSchedule,
-  time: number,
-  zxid: number,
-): Promise<Op[]> {
-  checkCapacity(session, queue)
-  const options = { ...definition, id: jobIdOf(definition.id, time) }
-  const put = checkPut('', options, { isTemporary, signal: undefined })
-  const unique = `${zxid}.${session.uniqueId()[1]}`
-  const keyMarker = put.keyPrefix && `${put.keyPrefix}${unique},`
-  // Only Apache ZooKeeper can run out of sequence numbers.
-  const mayRunOut = !isTemporary && session.origin.isZooKeeper()
-  const folder = mayRunOut ? await fetchStat(session, joinPath(queue, ITEMS)) : null
-  const item = { ...put, name: '', keyMarker, sequence: folder ? nextNumberOf(folder) : undefined }
-  return [
-    ...markerCreations(queue, item, put.metadata),
-    itemCreation(session, queue, item, data, unique),
-  ]
+  const state = await open.read((table) => table.find(jobIdOf(definition.id, lastAt))?.state)
+  return state === 'waiting' || state === 'running'
 }
 
 /**

@@ -16,8 +16,8 @@ import {
   isMarker,
   parseItemName,
   markersOf,
-} from '../../../../lib/recipes/queue/znodes/queue-format.js'
-import type { ItemName } from '../../../../lib/recipes/queue/znodes/queue-format.js'
+} from '../../../../lib/recipes/old-queue/znodes/queue-format.js'
+import type { ItemName } from '../../../../lib/recipes/old-queue/znodes/queue-format.js'
 import type { Session } from '../../../../lib/index.js'
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
 import type * as frame from './frame.js'

@@ -11,7 +11,7 @@ import {
   parseItemName,
   parseRegistration,
   idAndKeyOf,
-} from '../../../../lib/recipes/queue/znodes/queue-format.js'
+} from '../../../../lib/recipes/old-queue/znodes/queue-format.js'
 
 /** What the name of a new znode tells of its item. */
 export interface Stored {

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { nameOf } from '../../../../lib/core/protocol/path.js'
 import type { Txn } from '../../../../lib/core/tree/txn.js'
 import { parseSchedule } from '../../../../lib/recipes/queue/schedules/schedule-format.js'
-import { idAndKeyOf, parseItemName } from '../../../../lib/recipes/queue/znodes/queue-format.js'
+import { idAndKeyOf, parseItemName } from '../../../../lib/recipes/old-queue/znodes/queue-format.js'
 import { advance, define, rewind } from './schedule-model.js'
 import type { Schedule, Settled } from './schedule-model.js'
 

@@ -1,8 +1,10 @@
 // The bounds of a queue's arguments, and the texts of their errors.
 import test from 'ava'
 import { Queue } from '../../../../lib/recipes/index.js'
-import { encodeProgress } from '../../../../lib/recipes/queue/dequeuing/progress.js'
-import { checkConsume, checkPause, checkPut } from '../../../../lib/recipes/queue/queue-options.js'
+import { encodeProgress } from '../../../../lib/recipes/old-queue/dequeuing/progress.js'
+import { checkConsume } from '../../../../lib/recipes/queue/working/consume-options.js'
+import { checkPause } from '../../../../lib/recipes/queue/options/call-options.js'
+import { checkPut } from '../../../../lib/recipes/queue/options/put-options.js'
 import { checkDefinition } from '../../../../lib/recipes/queue/schedules/schedule-options.js'
 import { clientOf, fail, oneVoter } from './small-state.js'
 

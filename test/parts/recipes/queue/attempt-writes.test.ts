@@ -2,13 +2,17 @@
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import type { Coordinator } from '../../../../lib/index.js'
-import { LateResults } from '../../../../lib/recipes/queue/consuming/late-results.js'
-import { retryRules, storeFailure } from '../../../../lib/recipes/queue/consuming/retries.js'
-import { deleteItem, lockItem, lockItems } from '../../../../lib/recipes/queue/dequeuing/dequeue.js'
-import type { LockedItem } from '../../../../lib/recipes/queue/dequeuing/locked-item.js'
-import type { QueueItem } from '../../../../lib/recipes/queue/dequeuing/queue-item.js'
-import { Claim } from '../../../../lib/recipes/queue/index/claim.js'
-import { withoutRecord } from '../../../../lib/recipes/queue/outcomes/result-writer.js'
+import { LateResults } from '../../../../lib/recipes/old-queue/consuming/late-results.js'
+import { retryRules, storeFailure } from '../../../../lib/recipes/old-queue/consuming/retries.js'
+import {
+  deleteItem,
+  lockItem,
+  lockItems,
+} from '../../../../lib/recipes/old-queue/dequeuing/dequeue.js'
+import type { LockedItem } from '../../../../lib/recipes/old-queue/dequeuing/locked-item.js'
+import type { QueueItem } from '../../../../lib/recipes/queue/working/queue-item.js'
+import { Claim } from '../../../../lib/recipes/old-queue/index/claim.js'
+import { withoutRecord } from '../../../../lib/recipes/old-queue/outcomes/result-writer.js'
 import { failure, outcomeOf, statOf } from '../scripted-session.js'
 import { ScriptedQueue, freeOf, long } from './scripted-queue.js'
 

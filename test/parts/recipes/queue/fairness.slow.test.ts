@@ -2,7 +2,7 @@
 import test from 'ava'
 import type { Coordinator } from '../../../../lib/index.js'
 import { Queue } from '../../../../lib/recipes/index.js'
-import { indexOf } from '../../../../lib/recipes/queue/index/queue-index.js'
+import { indexOf } from '../../../../lib/recipes/old-queue/index/queue-index.js'
 import { simulated } from '../../client/simulated.js'
 import { reasonOf } from '../support.js'
 import { withVoters } from './support.js'

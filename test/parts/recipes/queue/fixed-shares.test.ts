@@ -1,6 +1,6 @@
 /** The share of the state that a queue gives to its completed jobs. */
 import test from 'ava'
-import { scanCompleted } from '../../../../lib/recipes/queue/outcomes/completed-jobs.js'
+import { scanCompleted } from '../../../../lib/recipes/old-queue/outcomes/completed-jobs.js'
 import { oneVoter, work } from './small-state.js'
 
 test('completed jobs are kept up to a quarter of the limit on the state', async (t) => {

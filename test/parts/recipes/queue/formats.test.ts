@@ -7,7 +7,7 @@ import {
   parseTimer,
   scheduleWrites,
 } from '../../../../lib/recipes/queue/schedules/schedule-format.js'
-import { RetryTimes, backoffMs } from '../../../../lib/recipes/queue/znodes/backoff.js'
+import { RetryTimes, backoffMs } from '../../../../lib/recipes/old-queue/znodes/backoff.js'
 import * as outcome from '../../../../lib/recipes/queue/znodes/outcome-format.js'
 import * as format from '../../../../lib/recipes/queue/znodes/queue-format.js'
 import { namesIn } from '../support.js'

@@ -3,16 +3,19 @@ import test from 'ava'
 import {
   removeScanned,
   retryDeadLetters,
-} from '../../../../lib/recipes/queue/management/bulk-changes.js'
+} from '../../../../lib/recipes/old-queue/management/bulk-changes.js'
 import {
   cancelItem,
   changeById,
   endDelay,
   replaceItem,
-} from '../../../../lib/recipes/queue/management/item-changes.js'
-import { fetchByState } from '../../../../lib/recipes/queue/index/item-scan.js'
-import { fetchById, findEndedOrMarker } from '../../../../lib/recipes/queue/outcomes/job-lookup.js'
-import { checkPut } from '../../../../lib/recipes/queue/queue-options.js'
+} from '../../../../lib/recipes/old-queue/management/item-changes.js'
+import { fetchByState } from '../../../../lib/recipes/old-queue/index/item-scan.js'
+import {
+  fetchById,
+  findEndedOrMarker,
+} from '../../../../lib/recipes/old-queue/outcomes/job-lookup.js'
+import { checkPut } from '../../../../lib/recipes/queue/options/put-options.js'
 import { failure, outcomeOf } from '../scripted-session.js'
 import { ScriptedQueue, long } from './scripted-queue.js'
 

@@ -3,7 +3,10 @@
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { Random } from '../../../../lib/core/base/random.js'
-import { DELIVERY_WILL, hasSurvived } from '../../../../lib/recipes/queue/znodes/queue-format.js'
+import {
+  DELIVERY_WILL,
+  hasSurvived,
+} from '../../../../lib/recipes/old-queue/znodes/queue-format.js'
 import type { Coordinator, Session } from '../../../../lib/index.js'
 import type { Ensemble } from '../../../../lib/testing/index.js'
 import { ClientMachine } from '../../../simulation/clients/client-machine.js'

@@ -6,9 +6,9 @@ import {
   changeInOrder,
   putInOrder,
   readInOrder,
-} from '../../../../lib/recipes/queue/producing/call-order.js'
-import { checkPut } from '../../../../lib/recipes/queue/queue-options.js'
-import type { PutOnceOptions } from '../../../../lib/recipes/queue/queue-options.js'
+} from '../../../../lib/recipes/old-queue/producing/call-order.js'
+import { checkPut } from '../../../../lib/recipes/queue/options/put-options.js'
+import type { PutOnceOptions } from '../../../../lib/recipes/queue/options/put-options.js'
 import { failure, outcomeOf } from '../scripted-session.js'
 import { ScriptedQueue } from './scripted-queue.js'
 

@@ -2,7 +2,7 @@
 import test from 'ava'
 import type { Client } from '../../../../lib/client/index.js'
 import { Queue } from '../../../../lib/recipes/index.js'
-import { indexOf } from '../../../../lib/recipes/queue/index/queue-index.js'
+import { indexOf } from '../../../../lib/recipes/old-queue/index/queue-index.js'
 import { ClientMachine } from '../../../simulation/clients/client-machine.js'
 import { connectFrom, simulated } from '../../client/simulated.js'
 import type { Scene } from '../../client/simulated.js'

@@ -4,8 +4,8 @@ import { Deferred } from '../../../../lib/app/api/deferred.js'
 import type { Op } from '../../../../lib/app/api/op.js'
 import { parentOf } from '../../../../lib/core/protocol/path.js'
 import type { Stat, WatchCallbacks } from '../../../../lib/recipes/common/persistent-watch.js'
-import { indexOf } from '../../../../lib/recipes/queue/index/queue-index.js'
-import type { QueueIndex } from '../../../../lib/recipes/queue/index/queue-index.js'
+import { indexOf } from '../../../../lib/recipes/old-queue/index/queue-index.js'
+import type { QueueIndex } from '../../../../lib/recipes/old-queue/index/queue-index.js'
 import { ScriptedSession, statOf, tick } from '../scripted-session.js'
 
 /** Tests write `#1` for the item `item-0100-0000000001`, and `#id=a,1` if it has an id. */

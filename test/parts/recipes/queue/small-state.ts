@@ -2,7 +2,7 @@
 import type { ExecutionContext } from 'ava'
 import type { Coordinator, Session } from '../../../../lib/index.js'
 import type { Queue } from '../../../../lib/recipes/index.js'
-import type { PutOnceOptions } from '../../../../lib/recipes/queue/queue-options.js'
+import type { PutOnceOptions } from '../../../../lib/recipes/queue/options/put-options.js'
 import { checkEnsembleOptions } from '../../../../lib/testing/ensemble-options.js'
 import { startEnsemble } from '../../../../lib/testing/ensemble.js'
 import type { Ensemble } from '../../../../lib/testing/index.js'

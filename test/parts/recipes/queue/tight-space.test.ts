@@ -2,8 +2,8 @@
 import test from 'ava'
 import { op } from '../../../../lib/index.js'
 import type { Coordinator } from '../../../../lib/index.js'
-import { knownIndex } from '../../../../lib/recipes/queue/index/queue-index.js'
-import { checkCapacity, countPut } from '../../../../lib/recipes/queue/producing/capacity.js'
+import { knownIndex } from '../../../../lib/recipes/old-queue/index/queue-index.js'
+import { checkCapacity, countPut } from '../../../../lib/recipes/old-queue/producing/capacity.js'
 import { warningsLike } from '../../../support.js'
 import { namesIn } from '../support.js'
 import {

@@ -1,12 +1,12 @@
 // What a queue's sessions watch, register, measure and clean up besides running jobs.
 import test from 'ava'
 import { op } from '../../../../lib/index.js'
-import { JobThrottle } from '../../../../lib/recipes/queue/consuming/job-throttle.js'
-import { fetchOldestAgeMs } from '../../../../lib/recipes/queue/index/item-scan.js'
-import { estimateSkewMs } from '../../../../lib/recipes/queue/index/leader-clock.js'
-import { fetchNamesOf } from '../../../../lib/recipes/queue/index/name-lookups.js'
-import { knownIndex } from '../../../../lib/recipes/queue/index/queue-index.js'
-import { EndedJobs } from '../../../../lib/recipes/queue/outcomes/ended-jobs.js'
+import { JobThrottle } from '../../../../lib/recipes/queue/working/job-throttle.js'
+import { fetchOldestAgeMs } from '../../../../lib/recipes/old-queue/index/item-scan.js'
+import { estimateSkewMs } from '../../../../lib/recipes/old-queue/index/leader-clock.js'
+import { fetchNamesOf } from '../../../../lib/recipes/old-queue/index/name-lookups.js'
+import { knownIndex } from '../../../../lib/recipes/old-queue/index/queue-index.js'
+import { EndedJobs } from '../../../../lib/recipes/old-queue/outcomes/ended-jobs.js'
 import { namesIn, stepClock, watchesOf } from '../support.js'
 import {
   clientOf,

@@ -1,0 +1,54 @@
+/** Changes many jobs in batches: `retryAll` and `clear`. */
+import type { Coordinator } from '../../app/session/coordinator.js'
+import type { CallLimits, TimeoutOptions } from '../common/timeouts.js'
+import type { ListedItem } from './listed-item.js'
+import { fetchListed, scan } from './listing.js'
+import type { Found, Listed, ListedState } from './listing.js'
+import { OpenQueue } from './stored/open-queue.js'
+import type { Command } from './table/commands.js'
+import { freeIfOrphan } from './working/owners.js'
+
+const BATCH_MAX = 200
+
+/**
+ * The options of `retryAll` and `clear`. These calls work in batches of 200 items, and `timeout`
+ * applies to each batch.
+ */
+export interface BulkOptions<T = Buffer, Item = ListedItem<T>> extends TimeoutOptions {
+  /** Selects the items to change. It may be async. By default all items are changed. */
+  readonly filter?: ((item: Item) => boolean | Promise<boolean>) | undefined
+  /**
+   * Called after each batch, with the number of items examined so far (including those that
+   * `filter` skipped) and the total.
+   */
+  readonly onProgress?: ((done: number, total: number) => void) | undefined
+}
+
+/** Resolves with the number of jobs on which their command has had an effect. */
+export async function changeAll(
+  session: Coordinator,
+  path: string,
+  state: ListedState,
+  { filter, onProgress, ...limits }: BulkOptions<Buffer, Listed> & CallLimits,
+  commandOf: (found: Found) => Command,
+): Promise<number> {
+  const open = (): OpenQueue => OpenQueue.of(session, path)
+  const all = await open().fetch((table) => scan(open(), table, state), limits)
+  let count = 0
+  for (let at = 0; at < all.length; at += BATCH_MAX) {
+    let batch = all.slice(at, at + BATCH_MAX)
+    if (filter !== undefined) {
+      const listed = await open().fetch(() => fetchListed(open(), batch), limits)
+      const verdicts = await Promise.all(
+        listed.map(async (item) => item !== undefined && filter(item)),
+      )
+      batch = batch.filter((_, index) => verdicts[index])
+    }
+    for (const { job } of batch) freeIfOrphan(open(), job)
+    const { writes } = open()
+    const writing = batch.map((found) => writes.submit(commandOf(found), undefined, limits).result)
+    count += (await Promise.all(writing)).filter((result) => result === true).length
+    onProgress?.(Math.min(at + BATCH_MAX, all.length), all.length)
+  }
+  return count
+}

@@ -1,0 +1,125 @@
+/** Reads jobs for `counts`, `get` and `list`. */
+import { decodeValue } from '../../app/api/value-text.js'
+import { dateOf } from '../common/date.js'
+import { inSlices } from '../common/slices.js'
+import type { QueueCounts, QueueState } from './listed-item.js'
+import type { ListedItem } from './listed-item.js'
+import type { CompletedItem } from './listed-item.js'
+import { parseNote } from './stored/notes.js'
+import type { Contents, OpenQueue } from './stored/open-queue.js'
+import { byPlace } from './table/job-order.js'
+import type { JobTable } from './table/job-table.js'
+import type { Job } from './table/job.js'
+import { labelOf } from './working/attempt.js'
+import { isGone, orphansOf } from './working/owners.js'
+
+export type ListedState = QueueState | 'completed'
+export type Listed = ListedItem | CompletedItem
+
+/** A job as of one moment. */
+export interface Found {
+  readonly job: Job
+  readonly version: string
+  readonly state: ListedState
+}
+
+export function countsOf({ copy, log }: OpenQueue, table: JobTable): QueueCounts {
+  const { jobs, running, dead, completed } = table
+  while (!copy.order.advance(copy.now()));
+  const isListed = ({ run }: Job): boolean => run!.isCancelled !== true
+  const orphans = orphansOf(log, table).filter(isListed).length
+  const delayed = copy.order.delayedCount
+  return {
+    waiting: jobs.size - running.size - dead.size - completed.size - delayed + orphans,
+    running: [...running].filter(isListed).length - orphans,
+    delayed,
+    dead: dead.size,
+  }
+}
+
+/** @returns `undefined` for a cancelled job. */
+export function foundOf({ log }: OpenQueue, job: Job, now: number): Found | undefined {
+  const { state, version, run, dueAt } = job
+  if (run?.isCancelled) return undefined
+  const isWaiting = state === 'waiting' || (run !== undefined && isGone(log, run.owner))
+  if (!isWaiting) return { job, version, state }
+  return { job, version, state: dueAt > now && run === undefined ? 'delayed' : 'waiting' }
+}
+
+/** Delayed and ended jobs are ordered by their time, and others by their place. */
+export async function scan(
+  queue: OpenQueue,
+  table: JobTable,
+  state: ListedState,
+): Promise<Found[]> {
+  const now = queue.copy.now()
+  const all = state === 'waiting' || state === 'delayed' ? table.jobs.values() : table[state]
+  const list: Found[] = []
+  await inSlices(queue.session, Array.from(all), (job) => {
+    const found = table.has(job) ? foundOf(queue, job, now) : undefined
+    if (found?.state === state) list.push(found)
+  })
+  if (state === 'delayed') return list.sort((left, right) => left.job.dueAt - right.job.dueAt)
+  const isEnded = state === 'dead' || state === 'completed'
+  return isEnded ? list : list.sort((left, right) => byPlace(left.job, right.job))
+}
+
+/** A job gets `undefined` if it is gone, or has changed since it was found. */
+export async function fetchListed(
+  queue: OpenQueue,
+  list: readonly Found[],
+): Promise<(Listed | undefined)[]> {
+  const { table } = queue.copy
+  const current = list.flatMap(({ job: { number }, version, state }) => {
+    const job = table.jobs.get(number)
+    return job?.version === version ? { job, state, fields: fieldsOf(queue, job, state) } : []
+  })
+  const contents = await queue.fetchContents(
+    current.map(({ job }) => job),
+    true,
+  )
+  const byNumber = new Map(
+    current.map(({ job, fields }, at) => [
+      job.number,
+      contents[at] && listedOf(fields, contents[at]),
+    ]),
+  )
+  return list.map(({ job }) => byNumber.get(job.number))
+}
+
+type Fields = Omit<Listed, 'value' | 'data' | 'error' | 'stack'> & { readonly changedAt: Date }
+
+function fieldsOf({ path, copy }: OpenQueue, job: Job, state: ListedState): Fields {
+  const { id, key, priority, failures } = job
+  const run = state === 'running' ? job.run : undefined
+  const changedAt = dateOf(job.changedAt)
+  return {
+    path: labelOf(path, job.number),
+    id,
+    key,
+    priority,
+    state,
+    attempts: failures + Number(state === 'completed'),
+    createdAt: dateOf(job.createdAt),
+    dueAt: state === 'delayed' ? dateOf(job.dueAt - copy.table.shiftMs) : undefined,
+    startedAt: run && dateOf(run.startedAt),
+    failedAt: failures > 0 && state !== 'completed' ? changedAt : undefined,
+    ...(run?.progress !== undefined && { progress: decodeValue(run.progress) }),
+    changedAt,
+  }
+}
+
+function listedOf({ changedAt, ...fields }: Fields, contents: Contents): Listed {
+  const data = Buffer.from(contents.value)
+  const { error, stack, result, progress, startedAt = 0 } = parseNote(contents.note)
+  const listed = { ...fields, value: data, data, error, stack }
+  if (fields.state !== 'completed') return { ...listed, state: fields.state }
+  return {
+    ...listed,
+    state: 'completed',
+    result: result === undefined ? undefined : decodeValue(result),
+    ...(progress !== undefined && { progress: decodeValue(progress) }),
+    startedAt: dateOf(startedAt),
+    completedAt: changedAt,
+  }
+}

@@ -1,0 +1,279 @@
+/** The worker of one `consume` call: runs the jobs that it gets, and stores their outcomes. */
+import { codeOf } from '../../../core/base/kind.js'
+import { ZooKeeperError } from '../../../core/protocol/zookeeper-error.js'
+import { onAbort, throwIfAborted } from '../../../app/api/abort.js'
+import { CallerContext } from '../../../app/api/caller-context.js'
+import { INTERRUPTED, ignore, ignoring } from '../../../app/api/ignored-errors.js'
+import type { Coordinator } from '../../../app/session/coordinator.js'
+import { payloadBytesOf } from '../../common/multis.js'
+import { abortable } from '../../common/requests.js'
+import { JobThrottle } from './job-throttle.js'
+import type { JobRate } from './job-throttle.js'
+import { showPresence } from './presence.js'
+import type { RetryRules } from '../options/retry-options.js'
+import { RunningItems } from './running-items.js'
+import type { KeepCompleted, KeepDead } from '../options/keep-options.js'
+import type { JobWrite } from '../stored/job-writes.js'
+import { failureNote, resultNote } from '../stored/notes.js'
+import { OpenQueue } from '../stored/open-queue.js'
+import type { Attempt } from './attempt.js'
+import { Dispatcher } from './dispatcher.js'
+import type { Receiver } from './dispatcher.js'
+import { callJob } from './job-call.js'
+import type { JobFunction } from './job-call.js'
+import { crashReason, hasRivals } from './owners.js'
+import { QueueItem } from './queue-item.js'
+import type { AttemptListener } from './queue-item.js'
+import { keepTrimming } from './retention.js'
+import { failureOf, hastenRetries, restMsOf } from './retries.js'
+import { runSchedules } from '../schedules/schedule-runner.js'
+
+/** Other processes finish most of the remembered jobs, and this worker does not learn of that. */
+const SUCCESSES_MAX = 1000
+/** A look for other workers lists the log, so its result is used for this long. */
+const RIVALS_MS = 1000
+
+type Item = QueueItem<Coordinator>
+type ResultNote = ReturnType<typeof resultNote>
+
+/** The checked arguments of `consume`. */
+export interface WorkPlan extends JobFunction {
+  readonly concurrency: number
+  readonly rules: RetryRules
+  readonly rate: JobRate | undefined
+  readonly keepDead: KeepDead | undefined
+  readonly keepCompleted: KeepCompleted | undefined
+  /** Must not throw. */
+  readonly onError: (error: unknown, item: Item) => void
+  readonly listener: AttemptListener | undefined
+}
+
+export class Worker implements Receiver {
+  /** The session of the queue, which may resume. */
+  readonly #session: Coordinator
+  readonly #path: string
+  readonly #plan: WorkPlan
+  /** Jobs run in the async context of the `consume` call. */
+  readonly #context = new CallerContext()
+  /** The jobs whose outcomes are not stored yet, also those of earlier sessions. */
+  readonly #tasks = new RunningItems()
+  /** Jobs that have succeeded here after they were lost, and that another process had by then. */
+  readonly #successes = new Map<string, ResultNote | undefined>()
+  #running = 0
+  #failuresInRow = 0
+  #rivals = { exist: false, until: -Infinity }
+  /** These three belong to the present session. */
+  #ending = new AbortController()
+  #dispatcher: Dispatcher | undefined
+  #throttle: JobThrottle | undefined
+
+  constructor(session: Coordinator, path: string, plan: WorkPlan) {
+    this.#session = session
+    this.#path = path
+    this.#plan = plan
+  }
+
+  get deaths(): number {
+    const { rules, concurrency } = this.#plan
+    return concurrency === 1 ? rules.deaths : Math.max(rules.deaths, 2)
+  }
+
+  get capacity(): number {
+    if (this.#ending.signal.aborted) return 0
+    return Math.min(this.#plan.concurrency - this.#running, this.#throttle?.capacity ?? Infinity)
+  }
+
+  /** Resolves when no job runs. */
+  idle(): Promise<void> {
+    return this.#tasks.none()
+  }
+
+  /**
+   * Takes jobs until a signal is aborted or the session ends, and then rejects.
+   *
+   * @param session The present session.
+   * @param showsPresence True if the worker has a znode that shows it to operators.
+   */
+  async run(
+    session: Coordinator,
+    signals: readonly AbortSignal[],
+    showsPresence: boolean,
+  ): Promise<never> {
+    for (const signal of signals) throwIfAborted(signal)
+    const { rate, rules, keepDead, keepCompleted } = this.#plan
+    const queue = OpenQueue.of(this.#session, this.#path)
+    const dispatcher = (this.#dispatcher = Dispatcher.of(session, queue))
+    const ending = (this.#ending = new AbortController())
+    const end = (error: unknown): void => ending.abort(error)
+    this.#throttle = rate && new JobThrottle(session, this.#path, rate, () => dispatcher.request())
+    const stops = [
+      ...signals.map((one) => onAbort(one, () => end(one.reason))),
+      dispatcher.add(this),
+      runSchedules(session, queue),
+    ]
+    if (showsPresence) showPresence(session, this.#path, ending.signal)
+    if (keepDead) keepTrimming(session, queue, 'dead', keepDead, ending.signal).catch(end)
+    if (keepCompleted)
+      keepTrimming(session, queue, 'completed', keepCompleted, ending.signal).catch(end)
+    if (rules.customDelay === undefined)
+      hastenRetries(queue, rules.delayMs).catch(ignoring('shorten the backoffs of jobs'))
+    try {
+      return await abortable(new Promise<never>(() => undefined), ending.signal)
+    } finally {
+      this.#throttle?.close()
+      for (const stop of stops) stop()
+    }
+  }
+
+  onError(error: unknown): void {
+    this.#ending.abort(error)
+  }
+
+  onTaken(attempt: Attempt): void {
+    this.#running += 1
+    this.#tasks.count += 1
+    this.#context.run(() => void this.#work(attempt))
+  }
+
+  /**
+   * The job's capacity is free once its outcome is submitted, so the next `take` shares that batch.
+   * Never rejects.
+   */
+  async #work(attempt: Attempt): Promise<void> {
+    const { rules, listener } = this.#plan
+    const item = new QueueItem<Coordinator>(
+      attempt,
+      attempt.options?.attempts ?? rules.attempts,
+      listener,
+    )
+    const ending = this.#ending
+    let storing: Promise<unknown> | undefined
+    try {
+      try {
+        const success = this.#successes.size > 0 ? successKeyOf(attempt) : ''
+        if (this.#successes.has(success)) {
+          storing = this.#complete(attempt, item, this.#successes.get(success))
+          this.#successes.delete(success)
+        } else if (attempt.job.hasCrashedAlone && attempt.job.crashes >= this.deaths)
+          storing = this.#giveUp(attempt, item)
+        else if (this.#throttle && !(await this.#awaitPermit(attempt, this.#throttle)))
+          storing = attempt.release()
+        else ({ storing } = await this.#call(attempt, item))
+      } finally {
+        this.#running -= 1
+        this.#dispatcher!.request()
+      }
+      await storing
+    } catch (error) {
+      // The dispatcher releases the job.
+      if (INTERRUPTED.some((code) => code === codeOf(error)))
+        ignore(error, 'end a job', INTERRUPTED)
+      else ending.abort(error)
+    }
+    this.#tasks.end(1)
+  }
+
+  #awaitPermit(attempt: Attempt, throttle: JobThrottle): Promise<boolean> {
+    const { copy } = attempt.holder.queue
+    const isWanted = (): boolean => attempt.isHeld && copy.table.pausedUntil <= copy.now()
+    return throttle.permit(this.#ending.signal, isWanted).catch(async (error: unknown) => {
+      await attempt.release()
+      throw error
+    })
+  }
+
+  async #giveUp(attempt: Attempt, item: Item): Promise<void> {
+    const reason = crashReason(attempt.job.crashes)
+    if (!(await attempt.bury(failureNote(reason)))) return
+    const error = new Error(reason)
+    this.#plan.onError(error, item)
+    this.#plan.listener?.onFailed(item, error, true)
+  }
+
+  /** Calls the job's function, and submits its outcome. */
+  async #call(attempt: Attempt, item: Item): Promise<{ storing: Promise<unknown> | undefined }> {
+    let result: unknown
+    attempt.setBusy(true)
+    try {
+      result = await attempt.holder.session.jobs.call(callJob(this.#plan, attempt, item))
+    } catch (error) {
+      attempt.setBusy(false)
+      return { storing: this.#fail(attempt, item, error) }
+    }
+    this.#failuresInRow = 0
+    const { progress, run, holder } = attempt
+    const fields = { progress, startedAt: run.startedAt }
+    const note =
+      this.#plan.keepCompleted && resultNote(result, fields, payloadBytesOf(holder.session))
+    const storing = attempt.isHeld
+      ? this.#complete(attempt, item, note)
+      : this.#completeLate(attempt, item, note)
+    attempt.setBusy(false)
+    return { storing }
+  }
+
+  #complete(attempt: Attempt, item: Item, note: ResultNote | undefined): Promise<boolean> {
+    return this.#report(attempt.end(attempt.completion(note?.text), note?.text), item, note)
+  }
+
+  /** A job that may have noticed its loss may have returned early, so that is no success. */
+  async #completeLate(attempt: Attempt, item: Item, note: ResultNote | undefined): Promise<void> {
+    if (!attempt.isLost || !attempt.wasBlocked || attempt.mayKnow || attempt.hasSignal) return
+    const key = successKeyOf(attempt)
+    this.#successes.set(key, note)
+    if (this.#successes.size > SUCCESSES_MAX)
+      this.#successes.delete(this.#successes.keys().next().value!)
+    const { writes } = OpenQueue.of(this.#session, this.#path)
+    const write = writes.submit(attempt.completion(note?.text), note?.text)
+    // Without a leader the write hangs, so it must not delay a stop.
+    void this.#report(write, item, note).then(
+      (isDone) => isDone && this.#successes.delete(key),
+      ignoring('store the result of a job that was lost'),
+    )
+  }
+
+  async #report(write: JobWrite, item: Item, note: ResultNote | undefined): Promise<boolean> {
+    if ((await write.result) !== true) return false
+    const reason = write.isWithoutPayload
+      ? 'the write was refused with QUOTA_EXCEEDED'
+      : note?.error
+    if (reason !== undefined) {
+      const message = `the job is completed, but its result was not stored: ${reason}`
+      this.#plan.onError(new ZooKeeperError('NO_RESULT', message, { path: this.#path }), item)
+    }
+    this.#plan.listener?.onCompleted(item)
+    return true
+  }
+
+  #hasRivals({ log, session }: OpenQueue): boolean {
+    const now = session.clock.mono()
+    if (now >= this.#rivals.until) this.#rivals = { exist: hasRivals(log), until: now + RIVALS_MS }
+    return this.#rivals.exist
+  }
+
+  async #fail(attempt: Attempt, item: Item, error: unknown): Promise<void> {
+    const { rules, onError, listener } = this.#plan
+    if (attempt.isCancelled) return attempt.release()
+    onError(error, item)
+    if (attempt.isLost) return listener?.onFailed(item, error, false)
+    // The job has stored an outcome itself.
+    if (!attempt.isHeld) return undefined
+    const note = failureNote(error)
+    this.#failuresInRow += 1
+    if (item.isLastAttempt) {
+      const isDead = await attempt.bury(note)
+      return listener?.onFailed(item, error, isDead)
+    }
+    const computeDelay = rules.customDelay && (() => rules.customDelay!(item.attempt, error))
+    const failure = failureOf(attempt, note, computeDelay, rules, (thrown) => onError(thrown, item))
+    if (this.#hasRivals(attempt.holder.queue))
+      attempt.job.restMs = restMsOf(failure[4], this.#failuresInRow)
+    await attempt.end(failure, note).result
+    return listener?.onFailed(item, error, false)
+  }
+}
+
+/** A job that was replaced, or has failed elsewhere, must run again. */
+function successKeyOf({ job, version }: Attempt): string {
+  return `${job.number} ${version}`
+}
