@@ -1,23 +1,13 @@
-/** Queues that put persistent items, which the stored data of earlier releases contains. */
+/** Use `Queue`, and `counts` or `valuesIn` of ./support.js, instead. This file will be deleted. */
 import type { Coordinator, Session } from '../../../../lib/index.js'
 import { Queue } from '../../../../lib/recipes/index.js'
-import { namesIn } from '../support.js'
 
-export class PersistentQueue<S extends Coordinator = Session> extends Queue<S> {
-  override putsTemporaryItems = false
+export { Queue as PersistentQueue }
+
+export function queueOfKind<S extends Coordinator>(session: S, path: string, _: object): Queue<S> {
+  return new Queue(session, path)
 }
 
-export function queueOfKind<S extends Coordinator>(
-  session: S,
-  path: string,
-  { temporary }: { readonly temporary: boolean },
-): Queue<S> {
-  return temporary ? new Queue(session, path) : new PersistentQueue(session, path)
-}
-
-/** Returns the names of a queue's items of both kinds, without markers and keep-alive nodes. */
-export function itemNamesIn(session: Session, queue: string): string[] {
-  return ['items', 'temporary']
-    .flatMap((folder) => namesIn(session, `${queue}/${folder}`))
-    .filter((name) => name.startsWith('item-'))
+export function itemNamesIn(_session: Session, _queue: string): string[] {
+  throw new Error('a job is no znode: use counts or list')
 }
