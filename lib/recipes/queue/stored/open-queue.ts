@@ -61,6 +61,8 @@ export class OpenQueue {
   readonly copy: JobCopy
   readonly writes: JobWrites
   readonly segments: Segments
+  /** A caller that comes back after longer intervals raises this. */
+  unusedMs: number = UNUSED_MS
   readonly #compactor: Compactor
   readonly #listeners = new Set<QueueListener>()
   readonly #urgency = new Urgency()
@@ -258,7 +260,7 @@ export class OpenQueue {
       if (holdsOthersUp || this.#compactor.hasOverdueReply()) return writes.flush()
     }
     this.#usedAt = this.#listeners.size > 0 ? now : (this.#usedAt ?? now)
-    const isUnused = now - this.#usedAt >= UNUSED_MS + table.bytes / IDLE_BYTES_PER_MS
+    const isUnused = now - this.#usedAt >= this.unusedMs + table.bytes / IDLE_BYTES_PER_MS
     if (isUnused && !this.#isUsed)
       return writes.acked === undefined ? this.#close() : writes.flush()
     if (this.#compactor.isBusy || now < this.#compactor.retryAt) return

@@ -89,6 +89,9 @@ export type Trim = readonly [
   bytesMax: number | null,
 ]
 
+/** The id of an unfinished job, or its number and its version. */
+export type Target = string | readonly [job: number, version: string]
+
 export type Command =
   | Put
   | Replace
@@ -104,9 +107,9 @@ export type Command =
   /** Releases all jobs of that owner. */
   | readonly [kind: 'leave', owner: string]
   | readonly [kind: 'progress', job: number, run: string, text: string]
-  | readonly [kind: 'cancel', id: string, evenIfRunning: boolean]
+  | readonly [kind: 'cancel', target: Target, evenIfRunning: boolean]
   /** Ends the delay or the backoff. */
-  | readonly [kind: 'runNow', id: string]
+  | readonly [kind: 'runNow', target: Target]
   /** Shortens a backoff that was computed from a longer `retryDelay`. */
   | readonly [kind: 'hasten', job: number, version: string, byMs: number, retryDelayMs: number]
   | readonly [kind: 'remove', job: number, version: string, state: Exclude<JobState, 'running'>]

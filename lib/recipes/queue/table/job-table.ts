@@ -7,7 +7,7 @@ import { assert } from '../../../core/base/assert.js'
 import { advanceTime } from '../../log/log-table.js'
 import { checkVersion } from './commands.js'
 import type { Command, Complete, Expire, Fail, Put, Replace, Result } from './commands.js'
-import type { StoredCommands, Take, Trim } from './commands.js'
+import type { StoredCommands, Take, Target, Trim } from './commands.js'
 import { JobRecords } from './job-records.js'
 import { Job, Segment, Slice } from './job.js'
 import type { Run } from './job.js'
@@ -82,9 +82,9 @@ export class JobTable extends JobRecords {
       case 'progress':
         return this.#changeRun(this.#inRun(command[1], command[2]), { progress: command[3] })
       case 'cancel':
-        return this.#cancel(this.byId.get(command[1]), command[2])
+        return this.#cancel(this.#target(command[1]), command[2])
       case 'runNow':
-        return this.#hasten(this.byId.get(command[1]), Infinity, 0)
+        return this.#hasten(this.#target(command[1]), Infinity, 0)
       case 'hasten': {
         const job = this.#inVersion(command[1], command[2])
         return (job?.retryDelayMs ?? 0) > command[4] && this.#hasten(job, command[3], command[4])
@@ -135,6 +135,10 @@ export class JobTable extends JobRecords {
     return job?.version === version ? job : undefined
   }
 
+  #target(target: Target): Job | undefined {
+    return typeof target === 'string' ? this.byId.get(target) : this.#inVersion(...target)
+  }
+
   #put([, , id, key, priority, delayMs, options]: Put, value: Slice | undefined): number {
     if (id !== null && this.byId.has(id)) return 0
     const job = new Job(++this.lastNumber, id ?? undefined, key ?? undefined, priority, this.#wall)
@@ -159,7 +163,8 @@ export class JobTable extends JobRecords {
     this.setSlice(job, 'note', undefined)
     job.version = this.#batchId
     job.options = options
-    job.failures = job.crashes = job.changedAt = job.retryDelayMs = 0
+    job.changedAt = this.#wall
+    job.failures = job.crashes = job.retryDelayMs = 0
     job.hasCrashedAlone = false
     if (job.run !== undefined) job.run = { ...job.run, isReplaced: true }
     if (delayMs !== null && delayMs > 0) this.#moveToEnd(job, delayMs)
@@ -310,7 +315,7 @@ export class JobTable extends JobRecords {
 
   #cancel(job: Job | undefined, evenIfRunning: boolean): boolean {
     if (job?.state === 'waiting') return this.#remove(job)
-    if (job === undefined || !evenIfRunning) return false
+    if (job?.run === undefined || job.run.isCancelled || !evenIfRunning) return false
     this.interruptions += 1
     this.byId.delete(job.id!)
     this.#removeResultsOf(job)

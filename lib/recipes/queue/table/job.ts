@@ -81,7 +81,7 @@ export class Job {
   crashes = 0
   /** True if no other job can have caused the last crash. */
   hasCrashedAlone = false
-  /** The time of the last failure or crash, or of the end, by the leader's wall clock. */
+  /** The time of the last failure, crash or replacement, or of the end, by the leader's clock. */
   changedAt = 0
   /** The worker's `retryDelay` if that has decided `dueAt`, and otherwise 0. */
   retryDelayMs = 0
@@ -162,8 +162,8 @@ export function fieldsOf(job: Job): JobFields {
     sliceFieldsOf(job.value),
     sliceFieldsOf(job.note),
   ]
-  // Only `options` can differ from its default before a job's first start.
-  if (job.history === 'new' && job.options === undefined) return fields
+  // Only these can differ from their defaults before a job's first start.
+  if (job.history === 'new' && job.options === undefined && job.changedAt === 0) return fields
   const rare: Record<string, unknown> = {}
   for (const name of RARE_FIELDS) if (job[name] !== DEFAULTS[name]) rare[name] = job[name]
   return [...fields, rare] as unknown as JobFields
