@@ -226,6 +226,7 @@ export abstract class LogCopy<Table extends LogTable = LogTable, Result = unknow
    * @returns `undefined` if the load has finished synchronously. The promise never rejects.
    */
   load(): Promise<void> | undefined {
+    if (this.isCurrent) return undefined
     if (this.#loading !== undefined && this.#currentLoad !== undefined && this.#maySlice)
       return this.#loading
     return this.#readSlice() === 'over' ? undefined : (this.#loading ??= this.#loadRest())

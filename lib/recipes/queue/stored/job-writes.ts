@@ -21,6 +21,7 @@ import { segmentPath } from './segments.js'
 const BATCH_BYTES_MAX = 128 * 1024
 /** An upper bound for a command without its texts, its options and its offered jobs. */
 const COMMAND_BYTES = 100
+const RECORD_NOTE_BYTES_MAX = 200
 /** Without these commands, a full queue could not be emptied. */
 const FREEING = new Set<Command[0]>([
   'take',
@@ -127,6 +128,7 @@ export class JobWrites extends LogWrites<JobWrite, Result> {
       // An error or a result would stay, and exhaust the reserve.
       call.isWithoutPayload = usesReserve
       if (usesReserve) return (command as readonly unknown[]).with(1, 0)
+      if (isInRecord(call)) return ['complete', 0, command[2], command[3], command[4], call.payload]
       segmentBytes += command[1] as number
       return command
     })
@@ -167,10 +169,18 @@ export class JobWrites extends LogWrites<JobWrite, Result> {
   }
 }
 
+/** A segment for a few short results would cost more than it saves in checkpoints. */
+function isInRecord({ command, payload }: JobWrite): boolean {
+  const isResult = (command as Command)[0] === 'complete' && typeof payload === 'string'
+  return isResult && ((command as Command)[1] as number) <= RECORD_NOTE_BYTES_MAX
+}
+
 function segmentOf(calls: readonly JobWrite[], bytes: number): Buffer {
   const segment = Buffer.allocUnsafe(bytes)
   let offset = 0
-  for (const { payload = '' } of calls) {
+  for (const call of calls) {
+    const { payload } = call
+    if (payload === undefined || isInRecord(call)) continue
     if (typeof payload === 'string') offset += segment.write(payload, offset)
     else {
       segment.set(payload, offset)
@@ -182,7 +192,9 @@ function segmentOf(calls: readonly JobWrite[], bytes: number): Buffer {
 
 /** JSON needs at most six bytes for a UTF-16 code unit. */
 function bytesAtMost(command: Command, payload: Payload | undefined): number {
-  let bytes = COMMAND_BYTES + (payload === undefined ? 0 : (command[1] as number))
+  const payloadBytes = payload === undefined ? 0 : (command[1] as number)
+  // A note in the command is escaped once more.
+  let bytes = COMMAND_BYTES + payloadBytes + Math.min(payloadBytes, RECORD_NOTE_BYTES_MAX)
   for (const field of command) {
     if (typeof field === 'string') bytes += 6 * field.length
     else if (typeof field === 'object' && field !== null) bytes += 3 * JSON.stringify(field).length

@@ -29,8 +29,10 @@ export function resultNote(
 ): { readonly text: string; readonly error?: string } {
   let error: string
   try {
+    const { progress, startedAt } = fields
     const text = JSON.stringify({
-      ...fields,
+      progress,
+      startedAt,
       result: result === undefined ? undefined : encodeValue(result),
     })
     const bytes = Buffer.byteLength(text)

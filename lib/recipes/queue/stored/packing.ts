@@ -7,7 +7,8 @@ import { inSlices } from '../../common/slices.js'
 import { ZNODE_BYTES } from '../../log/log-copy.js'
 import type { LogRef } from '../../log/log-znodes.js'
 import type { JobTable } from '../table/job-table.js'
-import type { Segment, Slice } from '../table/job.js'
+import { Slice } from '../table/job.js'
+import type { Segment } from '../table/job.js'
 import type { JobWrites } from './job-writes.js'
 import type { Segments } from './segments.js'
 
@@ -38,7 +39,7 @@ export async function packSegments(
   const moves: { readonly job: number; readonly slice: Slice }[] = []
   await inSlices(session, table.jobs.values(), ({ number, value, note }) => {
     for (const slice of [value, note])
-      if (slice !== undefined && chosen.has(slice.segment)) moves.push({ job: number, slice })
+      if (slice instanceof Slice && chosen.has(slice.segment)) moves.push({ job: number, slice })
   })
   for (let at = 0; at < moves.length && !session.draining; at += MOVES_AT_ONCE) {
     const some = moves.slice(at, at + MOVES_AT_ONCE)

@@ -8,14 +8,16 @@
  */
 import { codeOf } from '../../../core/base/kind.js'
 import { joinPath, parentOf } from '../../../core/protocol/path.js'
+import { handled } from '../../../app/api/deferred.js'
 import { INTERRUPTED, ignore } from '../../../app/api/ignored-errors.js'
 import { op } from '../../../app/api/op.js'
 import type { Op } from '../../../app/api/op.js'
 import { failedOp, multisOf } from '../../common/multis.js'
-import { fetchChildren, fetchZnode } from '../../common/reads.js'
+import { fetchChildren, fetchZnode, peekStat } from '../../common/reads.js'
 import { ZNODE_BYTES } from '../../log/log-copy.js'
 import type { LogRef } from '../../log/log-znodes.js'
-import type { Segment, Slice } from '../table/job.js'
+import { Slice } from '../table/job.js'
+import type { Job, Segment } from '../table/job.js'
 
 const PREFIX = 'segment-'
 /** The cache keeps at least the segment that was read last. */
@@ -27,10 +29,20 @@ export function segmentPath({ path }: LogRef, name: string): string {
   return joinPath(parentOf(path), PREFIX + name)
 }
 
+/** The read of a segment. `data` stays `undefined` if it is gone. */
+interface Fetch {
+  readonly done: Promise<void>
+  data: Buffer | undefined
+}
+
+function bytesIn(fetch: Fetch | undefined, { start, bytes }: Slice): Buffer | undefined {
+  return fetch?.data?.subarray(start, start + bytes)
+}
+
 export class Segments {
   readonly #log: LogRef
   /** The segment that was read last comes last. */
-  readonly #cache = new Map<Segment, Promise<Buffer | undefined>>()
+  readonly #cache = new Map<Segment, Fetch>()
   #cachedBytes = 0
   #unused: string[] = []
   #unusedBytes = 0
@@ -47,14 +59,21 @@ export class Segments {
    * Resolves with the bytes of each slice, which the caller must not change; `undefined` if the
    * slice is, or if its segment is gone.
    */
-  async read(slices: readonly (Slice | undefined)[]): Promise<(Buffer | undefined)[]> {
-    const segments = [...new Set(slices.flatMap((slice) => slice?.segment ?? []))]
-    const found = await Promise.all(segments.map((segment) => this.#fetch(segment)))
-    const bySegment = new Map(segments.map((segment, at) => [segment, found[at]]))
-    return slices.map(
-      (slice) =>
-        slice && bySegment.get(slice.segment)?.subarray(slice.start, slice.start + slice.bytes),
-    )
+  async read(slices: readonly Job['note'][]): Promise<(Buffer | undefined)[]> {
+    const fetches = new Map<Segment, Fetch>()
+    for (const slice of slices)
+      if (slice instanceof Slice && !fetches.has(slice.segment))
+        fetches.set(slice.segment, this.#fetch(slice.segment))
+    for (const { done } of fetches.values()) await done
+    return slices.map((slice) => {
+      if (slice instanceof Slice) return bytesIn(fetches.get(slice.segment), slice)
+      return slice === undefined ? slice : Buffer.from(slice)
+    })
+  }
+
+  /** Returns the bytes of a slice if its segment is in the cache. */
+  peek(slice: Slice): Buffer | undefined {
+    return bytesIn(this.#cache.get(slice.segment), slice)
   }
 
   /** Returns true if `deleteUnused` is due. */
@@ -85,20 +104,22 @@ export class Segments {
     await this.#delete(names.filter((name) => !used.has(name)))
   }
 
-  #fetch(segment: Segment): Promise<Buffer | undefined> {
+  #fetch(segment: Segment): Fetch {
     let fetching = this.#cache.get(segment)
     if (fetching !== undefined) this.#evict(segment)
     else {
       const { session } = this.#log
       const path = segmentPath(this.#log, segment.name)
       const read = session.scope.held.overtake(() => fetchZnode(session, path))
-      fetching = read.then(
-        (found) => (found?.data.length === segment.bytes ? found.data : undefined),
+      const done = read.then(
+        (found) =>
+          void (fetching!.data = found?.data.length === segment.bytes ? found.data : undefined),
         (error: unknown) => {
           this.#evict(segment)
           throw error
         },
       )
+      fetching = { done: handled(done), data: undefined }
     }
     for (const oldest of this.#cache.keys()) {
       if (this.#cachedBytes + segment.bytes <= CACHED_BYTES_MAX) break
@@ -114,11 +135,14 @@ export class Segments {
   }
 
   async #delete(names: readonly string[]): Promise<void> {
-    const ops = names.map((name) => op.delete(segmentPath(this.#log, name)))
+    const ops = names.map((name) => op.delete(segmentPath(this.#log, name))).filter(this.#mayExist)
     await Promise.all(
       Array.from(multisOf(this.#log.session, [], ops), (multi) => this.#send(multi)),
     )
   }
+
+  readonly #mayExist = ({ path }: Op): boolean =>
+    !this.#log.session.hasWholeTree || peekStat(this.#log.session, path) !== null
 
   /** Another process may delete the same segments. */
   async #send(ops: readonly Op[]): Promise<void> {
@@ -128,7 +152,7 @@ export class Segments {
     } catch (error) {
       ignore(error, 'delete the values of finished jobs', 'NO_NODE', 'NO_AUTH', INTERRUPTED)
       if (codeOf(error) !== 'NO_NODE' || ops.length === 1) return
-      const rest = ops.filter((each) => each !== failedOp(ops, error))
+      const rest = ops.filter((each) => each !== failedOp(ops, error) && this.#mayExist(each))
       const half = Math.ceil(rest.length / 2)
       const halves = [rest.slice(0, half), rest.slice(half)].filter(({ length }) => length > 0)
       await Promise.all(halves.map((each) => this.#send(each)))

@@ -47,7 +47,7 @@ export type Replace = readonly [
 export type Take = readonly [kind: 'take', owner: string, count: number, offered: readonly number[]]
 
 /**
- * Ends a job with success, and keeps it if there is a note. That also holds after its run has been
+ * Ends a job with success, and keeps it if there is a note, here or in the segment. That also holds after its run has been
  * lost, while the job waits with the same version.
  */
 export type Complete = readonly [
@@ -56,6 +56,7 @@ export type Complete = readonly [
   job: number,
   run: string,
   version: string,
+  note?: string,
 ]
 
 /** Returns the job to its place, with one more failure. */

@@ -7,9 +7,9 @@
  * repeats and first attempts alternate once a first attempt has waited for `STARVING_MS`, and among
  * the repeats, the one that has been due longest goes first.
  */
-import { SlotHeap } from '../../../core/base/slot-heap.js'
 import type { JobRecords } from './job-records.js'
 import type { Job } from './job.js'
+import { SortedJobs } from './sorted-jobs.js'
 
 const STARVING_MS = 2000
 /** One call of `advance` frees at most this many jobs, so that the event loop is not blocked. */
@@ -17,14 +17,14 @@ const FREED_MAX = 5000
 
 export class JobOrder {
   readonly #table: JobRecords
-  readonly #firstAttempts = new SlotHeap<Job>(byPlace)
-  readonly #repeats = new SlotHeap<Job>(
+  readonly #firstAttempts = new SortedJobs(byPlace)
+  readonly #repeats = new SortedJobs(
     (left, right) =>
       left.priority - right.priority || left.dueAt - right.dueAt || byPlace(left, right),
   )
-  readonly #delayed = new SlotHeap<Job>((left, right) => left.dueAt - right.dueAt)
+  readonly #delayed = new SortedJobs((left, right) => left.dueAt - right.dueAt)
   /** The due jobs that this process leaves to others for a while. */
-  readonly #resting = new SlotHeap<Job>((left, right) => restEndOf(left) - restEndOf(right))
+  readonly #resting = new SortedJobs((left, right) => restEndOf(left) - restEndOf(right))
   #now = 0
   #wasRepeat = false
 
@@ -76,19 +76,22 @@ export class JobOrder {
    * @param ending Running jobs that the same batch ends, so that the next ones of their keys count.
    */
   first(count: number, ending: readonly Job[]): Job[] {
-    const successors = ending.flatMap(({ next, state }) => (state === 'running' && next) || [])
-    for (const job of successors) this.#file(job, true)
+    const refiled: Job[] = []
+    for (const { next, state } of ending) if (state === 'running' && next) refiled.push(next)
+    for (const job of refiled) this.#file(job, true)
     const jobs: Job[] = []
     for (let wasRepeat = this.#wasRepeat; jobs.length < count;) {
-      const heap = this.#nextHeap(wasRepeat)
-      const job = heap.shift()
+      const set = this.#nextSet(wasRepeat)
+      const job = set.first
       if (job === undefined) break
-      if (job.dueAt > this.#dueUpTo) this.update(job)
+      set.skip()
+      if (job.dueAt > this.#dueUpTo) refiled.push(job)
       else jobs.push(job)
-      wasRepeat = heap === this.#repeats
+      wasRepeat = set === this.#repeats
     }
-    for (const job of jobs) job.heap!.add(job)
-    for (const job of successors) this.update(job)
+    this.#firstAttempts.rewind()
+    this.#repeats.rewind()
+    for (const job of refiled) this.update(job)
     return jobs
   }
 
@@ -101,7 +104,7 @@ export class JobOrder {
     return Math.max(this.#now, this.#table.time)
   }
 
-  #nextHeap(wasRepeat: boolean): SlotHeap<Job> {
+  #nextSet(wasRepeat: boolean): SortedJobs {
     const [first, repeat] = [this.#firstAttempts.first, this.#repeats.first]
     if (first === undefined) return this.#repeats
     if (repeat === undefined || byPlace(first, repeat) < 0) return this.#firstAttempts
@@ -110,12 +113,12 @@ export class JobOrder {
   }
 
   #file(job: Job, isFirstOfKey: boolean): void {
-    job.heap?.delete(job)
-    job.heap = this.#heapOf(job, isFirstOfKey)
-    job.heap?.add(job)
+    job.set?.delete(job)
+    job.set = this.#setOf(job, isFirstOfKey)
+    job.set?.add(job)
   }
 
-  #heapOf(job: Job, isFirstOfKey: boolean): SlotHeap<Job> | undefined {
+  #setOf(job: Job, isFirstOfKey: boolean): SortedJobs | undefined {
     if (job.state !== 'waiting' || !this.#table.has(job)) return undefined
     const now = this.#dueUpTo
     if (job.dueAt > now) return this.#delayed

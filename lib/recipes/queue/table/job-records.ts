@@ -7,8 +7,8 @@ import type { LogTable, TableSnapshot } from '../../log/log-table.js'
 import type { RowFields } from '../../log/log-znodes.js'
 import { Chains } from './chains.js'
 import { VERSION } from './commands.js'
-import { Segment, fieldsOf, jobOf } from './job.js'
-import type { Job, JobFields, Slice } from './job.js'
+import { Segment, Slice, fieldsOf, jobOf } from './job.js'
+import type { Job, JobFields } from './job.js'
 
 /** The approximate bytes of a job in a checkpoint, without its id and key. */
 const ROW_BYTES = 100
@@ -105,14 +105,14 @@ export class JobRecords implements LogTable {
 
   protected changed(job: Job): void {
     if (job.state === 'running') this.running.add(job)
-    else this.running.delete(job)
+    else if (job.state === 'waiting' && job.history !== 'new') this.running.delete(job)
     this.listener?.onChange(job)
   }
 
   protected add(job: Job): void {
     if (job.value !== undefined) job.value.segment.usedBytes += job.value.bytes
-    if (job.note !== undefined) job.note.segment.usedBytes += job.note.bytes
-    this.bytes += rowBytesOf(job)
+    if (job.note instanceof Slice) job.note.segment.usedBytes += job.note.bytes
+    this.bytes += rowBytesOf(job) + textBytesOf(job.note)
     this.#link(job)
   }
 
@@ -134,11 +134,16 @@ export class JobRecords implements LogTable {
     this.#link(job)
   }
 
-  protected setSlice(job: Job, field: 'value' | 'note', slice: Slice | undefined): void {
+  protected setSlice<Field extends 'value' | 'note'>(
+    job: Job,
+    field: Field,
+    slice: Job[Field],
+  ): void {
     const old = job[field]
     job[field] = slice
-    if (slice !== undefined) slice.segment.usedBytes += slice.bytes
-    if (old === undefined) return
+    this.bytes += textBytesOf(slice) - textBytesOf(old)
+    if (slice instanceof Slice) slice.segment.usedBytes += slice.bytes
+    if (!(old instanceof Slice)) return
     old.segment.usedBytes -= old.bytes
     this.dropIfUnused(old.segment)
   }
@@ -165,13 +170,13 @@ export class JobRecords implements LogTable {
   #unlink(job: Job): void {
     const { state, next } = job
     this.jobs.delete(job.number)
-    this.running.delete(job)
     if (state === 'dead' || state === 'completed') {
       this[state].delete(job)
       this.endedById.remove(job.id, job)
       if (state === 'completed') this.completedBytes -= storedBytesOf(job)
       return this.listener?.onChange(job)
     }
+    this.running.delete(job)
     // The id of a cancelled run may belong to a later job.
     if (job.id !== undefined && job.run?.isCancelled !== true) this.byId.delete(job.id)
     this.#byKey.remove(job.key, job)
@@ -184,6 +189,13 @@ function rowBytesOf({ id, key }: Job): number {
   return ROW_BYTES + (id?.length ?? 0) + (key?.length ?? 0)
 }
 
+function textBytesOf(note: Job['note']): number {
+  return typeof note === 'string' ? note.length : 0
+}
+
 function storedBytesOf(job: Job): number {
-  return rowBytesOf(job) + (job.value?.bytes ?? 0) + (job.note?.bytes ?? 0)
+  const { value, note } = job
+  return (
+    rowBytesOf(job) + (value?.bytes ?? 0) + (note instanceof Slice ? note.bytes : textBytesOf(note))
+  )
 }

@@ -36,7 +36,8 @@ export class JobTable extends JobRecords {
     if (this.pausedUntil <= this.time) this.pausedUntil = 0
     // An empty table has no checkpoint, so nothing that it remembers may decide a later batch.
     if (this.jobs.size === 0) this.lastNumber = this.lastCrashAt = 0
-    const [header, ...commands] = stored
+    const header = stored[0]
+    const commands = stored.slice(1) as Command[]
     if (header !== undefined) checkVersion(header[0])
     const segment = header?.[1] ? new Segment(batchId, header[1], this.time) : undefined
     this.#batchId = batchId
@@ -66,7 +67,7 @@ export class JobTable extends JobRecords {
       case 'replace':
         return this.#replace(command, this.#slice(command[1]))
       case 'complete':
-        return this.#complete(command, this.#slice(command[1]))
+        return this.#complete(command, this.#slice(command[1]) ?? command[5])
       case 'fail':
         return this.#fail(command, this.#slice(command[1]))
       case 'expire':
@@ -215,7 +216,7 @@ export class JobTable extends JobRecords {
     return undefined
   }
 
-  #complete([, , number, run, version]: Complete, note: Slice | undefined): boolean {
+  #complete([, , number, run, version]: Complete, note: Job['note']): boolean {
     const late = this.#inVersion(number, version)
     const job = late?.state === 'waiting' ? late : this.#endRun(number, run)
     if (job === undefined) return false
@@ -269,7 +270,7 @@ export class JobTable extends JobRecords {
     return true
   }
 
-  #record(job: Job, note: Slice | undefined): void {
+  #record(job: Job, note: Job['note']): void {
     this.beforeChange(job)
     this.setSlice(job, 'note', note)
     job.version = this.#batchId
@@ -359,8 +360,8 @@ export class JobTable extends JobRecords {
   #move(job: Job | undefined, segment: string, start: number, slice: Slice | undefined): boolean {
     for (const field of ['value', 'note'] as const) {
       const old = job?.[field]
-      if (old?.segment.name !== segment || old.start !== start || old.bytes !== slice?.bytes)
-        continue
+      if (!(old instanceof Slice) || old.segment.name !== segment) continue
+      if (old.start !== start || old.bytes !== slice?.bytes) continue
       this.beforeChange(job!)
       this.setSlice(job!, field, slice)
       return true

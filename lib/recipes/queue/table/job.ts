@@ -1,6 +1,5 @@
 /** The record of one job, and its form in a checkpoint. */
 import type { Carrier } from '../../../app/api/job-channels.js'
-import type { SlotHeap } from '../../../core/base/slot-heap.js'
 
 /** A waiting job whose `dueAt` is in the future counts as delayed. */
 export type JobState = 'waiting' | 'running' | 'dead' | 'completed'
@@ -73,8 +72,8 @@ export class Job {
   /** When the job may start. For a dead or completed job: when it has ended. */
   dueAt = 0
   value: Slice | undefined
-  /** The JSON of its last error, or of its result. */
-  note: Slice | undefined
+  /** The JSON of its last error, or of its result. A short result is in the record itself. */
+  note: Slice | string | undefined
   options: JobOptions | undefined
   run: Run | undefined
   failures = 0
@@ -93,7 +92,7 @@ export class Job {
   next: Job | undefined
 
   /** These three belong to the process's `JobOrder`. */
-  heap: SlotHeap<Job> | undefined
+  set: { add(job: Job): void; delete(job: Job): void } | undefined
   slot = -1
   restMs = 0
 
@@ -141,7 +140,7 @@ export type JobFields = readonly [
   turn: number,
   dueAt: number,
   value: SliceFields,
-  note: SliceFields,
+  note: SliceFields | string,
   rare?: RareFields,
 ]
 
@@ -160,7 +159,7 @@ export function fieldsOf(job: Job): JobFields {
     job.turn,
     job.dueAt - createdAt,
     sliceFieldsOf(job.value),
-    sliceFieldsOf(job.note),
+    typeof job.note === 'string' ? job.note : sliceFieldsOf(job.note),
   ]
   // Only these can differ from their defaults before a job's first start.
   if (job.history === 'new' && job.options === undefined && job.changedAt === 0) return fields
@@ -183,7 +182,7 @@ export function jobOf(fields: JobFields, segments: ReadonlyMap<string, Segment>)
   job.turn = fields[7]
   job.dueAt = createdAt + fields[8]
   job.value = sliceOf(fields[9], segments)
-  job.note = sliceOf(fields[10], segments)
+  job.note = typeof fields[10] === 'string' ? fields[10] : sliceOf(fields[10], segments)
   // Most jobs can share the string of their segment.
   job.version = job.value?.segment.name === fields[5] ? job.value.segment.name : fields[5]
   return fields[11] === undefined ? job : Object.assign(job, fields[11])

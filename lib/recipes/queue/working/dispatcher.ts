@@ -261,14 +261,14 @@ export class Dispatcher implements Holder, QueueListener {
       const job = queue.copy.read().jobs.get(number)
       return job?.run?.id === runId ? job : undefined
     }
-    const jobs = numbers.flatMap((number) => inRun(number) ?? [])
-    const contents = await queue.fetchContents(jobs, false).catch(async (error: unknown) => {
-      if (codeOf(error) !== 'BAD_DATA') throw error
-      return Promise.all(jobs.map((job) => this.#fetchOrBury(job, runId)))
-    })
+    const jobs = numbers.map(inRun).filter((job) => job !== undefined)
+    const cached = jobs.map(({ value }) => value && queue.segments.peek(value))
+    const values = cached.includes(undefined) ? await this.#fetchValues(jobs, runId) : cached
     this.#checkOwner()
-    for (const [at, { number }] of jobs.entries()) {
-      const [job, value] = [inRun(number), contents[at]?.value]
+    for (let at = 0; at < jobs.length; at++) {
+      const { number } = jobs[at]!
+      const job = inRun(number)
+      const value = values[at]
       if (job === undefined) continue
       const receiver = this.#nextReceiver()
       const { owner, isReplaced, isCancelled } = job.run!
@@ -279,6 +279,14 @@ export class Dispatcher implements Holder, QueueListener {
         void queue.writes.send(['release', number, runId, null])
       else receiver.onTaken(this.#begin(job, token, value))
     }
+  }
+
+  async #fetchValues(jobs: readonly Job[], runId: string): Promise<(Buffer | undefined)[]> {
+    const contents = await this.queue.fetchContents(jobs, false).catch(async (error: unknown) => {
+      if (codeOf(error) !== 'BAD_DATA') throw error
+      return Promise.all(jobs.map((job) => this.#fetchOrBury(job, runId)))
+    })
+    return contents.map((one) => one?.value)
   }
 
   /** A job without its value would stop the queue. */

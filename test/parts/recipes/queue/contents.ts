@@ -5,7 +5,7 @@ import type { Job } from '../../../../lib/recipes/queue/table/job.js'
 export function contentsOf(table: JobTable): string {
   const numbersOf = (jobs: Iterable<Job>): number[] => Array.from(jobs, ({ number }) => number)
   const jobs = Array.from(table.jobs.values(), (job) => {
-    const { heap: _heap, slot: _slot, restMs: _restMs, previous, next, ...fields } = job
+    const { set: _set, slot: _slot, restMs: _restMs, previous, next, ...fields } = job
     const found = job.id === undefined ? undefined : table.find(job.id)?.number
     return { ...fields, previous: previous?.number, next: next?.number, found }
   })

@@ -6,6 +6,7 @@ import type { Command, StoredCommands } from '../../../../lib/recipes/queue/tabl
 import { JobOrder } from '../../../../lib/recipes/queue/table/job-order.js'
 import type { Row } from '../../../../lib/recipes/queue/table/job-records.js'
 import { JobTable } from '../../../../lib/recipes/queue/table/job-table.js'
+import { Slice } from '../../../../lib/recipes/queue/table/job.js'
 import type { Job } from '../../../../lib/recipes/queue/table/job.js'
 import type { TableSnapshot } from '../../../../lib/recipes/log/log-table.js'
 import { contentsOf } from './contents.js'
@@ -217,7 +218,7 @@ function randomCommand(random: Random, table: JobTable): Command {
     pick(0, 3, 8),
     pick(0, 0, 15),
   ]
-  const slice = pick(job?.value, job?.note)
+  const slice = pick(job?.value, job?.note instanceof Slice ? job.note : undefined)
   return pick<Command>(
     ['put', bytes, pick(id, null), key, pick(1, 2), ms],
     ['put', bytes, id, key, 1, 0, { attempts: 3 }],
@@ -225,6 +226,7 @@ function randomCommand(random: Random, table: JobTable): Command {
     take(pick(1, 3), pick('ann', 'bob')),
     ['take', 'ann', 2, [number, number + 9]],
     ['complete', bytes, number, run, job?.history === 'new' ? 'old' : version],
+    ['complete', 0, number, run, 'old', 'a short note'],
     ['fail', bytes, number, run, ms, ms],
     ['expire', bytes, number, run, ms, pick(true, false)],
     ['bury', bytes, number, run],
@@ -254,7 +256,9 @@ function faultsOf(table: JobTable, order: JobOrder): string[] {
   const ids = open.flatMap(({ id, run }) => (run?.isCancelled ? [] : (id ?? [])))
   const isFirst = (job: Job) =>
     job.key === undefined || open.find(({ key }) => key === job.key) === job
-  const slices = jobs.flatMap(({ value, note }) => [value ?? [], note ?? []].flat())
+  const slices = jobs
+    .flatMap(({ value, note }) => [value, note])
+    .filter((one) => one instanceof Slice)
   const usedOf = (name: string) =>
     slices.reduce((sum, { segment, bytes }) => sum + (segment.name === name ? bytes : 0), 0)
   order.advance(table.time)
