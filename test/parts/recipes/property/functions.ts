@@ -20,7 +20,7 @@ import { singletonOnce } from '../singleton-once.js'
 
 const RUN_MS_MAX = 1500
 /** An unused queue keeps its watches for less than this time. */
-const IDLE_MS = 15_000
+const IDLE_MS = 45_000
 const PERMITS = 2
 const JOB_IDS = ['a', 'b']
 

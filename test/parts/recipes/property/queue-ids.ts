@@ -3,7 +3,6 @@
  * but it needs the committed txns. This property searches for the order of the calls, so it also
  * works at Apache ZooKeeper.
  */
-import { codeOf } from '../../../../lib/core/base/kind.js'
 import { Queue } from '../../../../lib/recipes/index.js'
 import type {
   ConsumeOptions,
@@ -11,73 +10,25 @@ import type {
   QueueItem,
   RetryDelay,
 } from '../../../../lib/recipes/index.js'
-import { childrenOf, fetchChildren, fetchStat } from '../../../../lib/recipes/common/reads.js'
-import {
-  isMarker,
-  parseItemName,
-  markersOf,
-} from '../../../../lib/recipes/old-queue/znodes/queue-format.js'
-import type { ItemName } from '../../../../lib/recipes/old-queue/znodes/queue-format.js'
-import type { Session } from '../../../../lib/index.js'
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
 import type * as frame from './frame.js'
 import { adds, finds, findsAny, removes, removesAny, unexplained } from './id-history.js'
 import type { Call, Effect } from './id-history.js'
-import { queueOfKind } from '../queue/item-kinds.js'
+import { awaitEmpty, strayIn } from '../queue-model/stored-state.js'
 
 type Property = frame.Property<Coordinator>
 type User = frame.User<Coordinator>
 type Item = QueueItem<Coordinator>
-type Queues = readonly [persistent: Queue<Coordinator>, temporary: Queue<Coordinator>]
 
 const PATH = '/tagged/jobs'
-const LOCKS = `${PATH}/locks`
 /** The ids change after this time, so that the history of each stays short. */
 const ID_MS = 1000
+/** Ends the data of an item that never becomes due, so that every `cancel` must remove it. */
+const NEVER_DUE = '!'
 
 /** An item's data is its id, a colon and a number. */
 function groupOf(data: string): string {
   return data.slice(0, data.indexOf(':'))
-}
-
-function contentOf(session: Session, folders: readonly string[]): { name: string; data: string }[] {
-  return folders.flatMap((folder) =>
-    childrenOf(session, `${PATH}/${folder}`).map((name) => ({
-      name,
-      data: String(session.getDataSync(`${PATH}/${folder}/${name}`).data),
-    })),
-  )
-}
-
-function itemsIn(session: Session): (ItemName & { data: string })[] {
-  return contentOf(session, ['items', 'temporary']).flatMap(({ name, data }) => {
-    const item = parseItemName(name)
-    return item === undefined ? [] : [{ ...item, data }]
-  })
-}
-
-/** Reports a lock, a marker without its item, or an item without its marker. */
-function strayIn(session: Session): string | undefined {
-  const [lock] = childrenOf(session, LOCKS)
-  if (lock !== undefined) return `the lock ${lock} is left`
-  const markers = childrenOf(session, `${PATH}/temporary`).filter(isMarker).toSorted().join(' ')
-  const needed = itemsIn(session).flatMap(markersOf).toSorted().join(' ')
-  return markers === needed
-    ? undefined
-    : `the markers are [${markers}], but the items have [${needed}]`
-}
-
-async function withQueues(user: User, use: (queues: Queues) => Promise<void>): Promise<void> {
-  const { session } = user
-  const queues = [
-    queueOfKind(session, PATH, { temporary: false }),
-    new Queue(session, PATH),
-  ] as const
-  try {
-    await use(queues)
-  } finally {
-    for (const queue of queues) queue.close()
-  }
 }
 
 export async function consumeDuring(
@@ -115,9 +66,10 @@ class Ids {
 
   put(user: User, queue: Queue<Coordinator>, id: string, after?: Call): [Call, Promise<void>] {
     const { dice } = user
-    const data = `${id}:${(this.#items += 1)}`
-    const key = dice.integer(4) === 0 ? 'key' : undefined
-    const delay = dice.integer(2) * dice.integer(dice.pick([10, 600]))
+    const isNeverDue = dice.integer(4) === 0
+    const data = `${id}:${(this.#items += 1)}${isNeverDue ? NEVER_DUE : ''}`
+    const key = !isNeverDue && dice.integer(3) === 0 ? 'key' : undefined
+    const delay = isNeverDue ? 3_600_000 : dice.integer(2) * dice.integer(dice.pick([10, 600]))
     const call = this.#begin(id, `put ${data}`, adds(data), after)
     const putting = queue.put(data, { id, key, delay }).then((path) => {
       if (path === undefined) Object.assign(call, { text: `refused ${data}`, effect: findsAny })
@@ -126,19 +78,12 @@ class Ids {
     return [call, putting]
   }
 
-  /** @param mayHaveRun Asked after the result false. */
-  cancel(
-    queue: Queue<Coordinator>,
-    id: string,
-    mayHaveRun: () => Promise<boolean>,
-    after?: Call,
-  ): [Call, Promise<void>] {
+  cancel(queue: Queue<Coordinator>, id: string, after?: Call): [Call, Promise<void>] {
     const call = this.#begin(id, 'cancel', removesAny, after)
-    const cancelling = queue.cancel(id).then(async (isRemoved) => {
+    const cancelling = queue.cancel(id).then((isRemoved) => {
+      const effect: Effect = (place) => place?.endsWith(NEVER_DUE) !== true && place
+      if (!isRemoved) Object.assign(call, { text: 'vain cancel', effect })
       this.#end(call)
-      if (isRemoved) return
-      Object.assign(call, { text: 'vain cancel', effect: ((place) => place) satisfies Effect })
-      if (!(await mayHaveRun())) call.effect = finds(undefined)
     })
     return [call, cancelling]
   }
@@ -193,27 +138,12 @@ class Ids {
   }
 }
 
-/**
- * Returns a function that tells whether the item with that id may have been running since this
- * call: it had a lock that awaited no retry, or any lock has come or gone. This call does not sync,
- * because that would hide a stale read of `cancel`.
- */
-async function watchLocks(session: Coordinator, id: string): Promise<() => Promise<boolean>> {
-  const before = await fetchStat(session, LOCKS)
-  const own = (await fetchChildren(session, LOCKS)).find((name) => name.includes(`id=${id},`))
-  const lock = own === undefined ? undefined : await fetchStat(session, `${LOCKS}/${own}`)
-  return async () => {
-    if (lock?.version === 0) return true
-    await session.patient.sync(LOCKS)
-    return (await fetchStat(session, LOCKS))?.cversion !== before?.cversion
-  }
-}
-
 export const queueIdsProperty: Property = {
   name: 'queue-ids',
   clients: true,
   start: (trial) => {
     const ids = new Ids()
+    const left: string[] = []
     const consumerOf =
       (user: User): Consumer<Coordinator> =>
       async (_, item) => {
@@ -226,16 +156,15 @@ export const queueIdsProperty: Property = {
         else await ids.remove(item, () => (way === 3 ? item.bury('broken') : item.done()))
       }
     /** Makes up to three calls for one id, without waiting in between. */
-    const callSome = async (user: User, queues: Queues): Promise<void> => {
+    const callSome = async (user: User): Promise<void> => {
       const { dice, session } = user
       const id = `${Math.floor((trial.now() + dice.integer(300)) / ID_MS)}.${dice.integer(2)}`
-      const mayHaveRun = await watchLocks(session, id)
       let last: Call | undefined
       const calls = Array.from({ length: dice.pick([1, 1, 2, 3]) }, () => {
-        const queue = dice.pick(queues)
+        const queue = new Queue(session, PATH)
         const [call, calling] =
           dice.integer(2) === 0
-            ? ids.cancel(queue, id, mayHaveRun, last)
+            ? ids.cancel(queue, id, last)
             : ids.put(user, queue, id, last)
         last = call
         return user.unlessExpired(calling)
@@ -245,30 +174,31 @@ export const queueIdsProperty: Property = {
       await user.sleep(dice.integer(600))
     }
     return {
-      use: (user) =>
-        withQueues(user, async (queues) => {
-          await user.session.patient.createPath(LOCKS, '').catch((error: unknown) => {
-            if (codeOf(error) !== 'NODE_EXISTS') throw error
-          })
-          const callFor = async (ms: number): Promise<void> => {
-            const end = user.now + ms
-            while (user.goesOn() && user.now < end) await callSome(user, queues)
-          }
-          const options = { attempts: 1000, retryDelay: 100, deaths: Infinity, concurrency: 2 }
-          // There are times without any consumer, in which every cancel must succeed.
-          while (user.goesOn()) {
-            if (user.dice.integer(4) > 0) await callFor(600)
-            else await consumeDuring(queues[0], consumerOf(user), options, () => callFor(600))
-          }
-        }),
+      use: async (user) => {
+        const queue = new Queue(user.session, PATH)
+        const callFor = async (ms: number): Promise<void> => {
+          const end = user.now + ms
+          while (user.goesOn() && user.now < end) await callSome(user)
+        }
+        const options = { attempts: 1000, retryDelay: 100, deaths: Infinity, concurrency: 2 }
+        while (user.goesOn()) {
+          if (user.dice.integer(4) > 0) await callFor(600)
+          else await consumeDuring(queue, consumerOf(user), options, () => callFor(600))
+        }
+      },
       violation: () => {
         ids.watch()
         return undefined
       },
-      // Lets the locks of ended sessions expire.
-      finish: () => Promise.resolve(),
-      leftover: (session) =>
-        ids.violation(itemsIn(session).map(({ data }) => data)) ?? strayIn(session),
+      finish: async (sessions, advance) => {
+        const queue = new Queue(sessions.at(-1)!, PATH)
+        for await (const { data } of queue.list('running')) trial.fail(`${String(data)} still runs`)
+        const filter = ({ data }: { data: Buffer }): boolean => left.push(String(data)) > 0
+        for (const state of ['delayed', 'waiting'] as const) await queue.clear(state, { filter })
+        await queue.clear('dead')
+        await awaitEmpty(sessions.at(-1)!, PATH, advance)
+      },
+      leftover: (session) => ids.violation(left) ?? strayIn(session, PATH),
     }
   },
 }

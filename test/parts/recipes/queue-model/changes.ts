@@ -1,227 +1,206 @@
 /**
- * Translates the committed txns of a simulated ensemble into changes of a queue's items. It knows
- * only the stored format (docs/internals/queue.md), which all releases share. Whether a change was
- * allowed is for replay.ts to decide.
+ * Decodes the committed batches of a queue, and applies them to a real table. It reports each
+ * command with its result, and the jobs after each batch. Whether these are right is for replay.ts
+ * to decide.
  */
+import { decodeValue } from '../../../../lib/app/api/value-text.js'
+import { nameOf } from '../../../../lib/core/protocol/path.js'
 import type { OperationTxn, Txn, TxnBody } from '../../../../lib/core/tree/txn.js'
-import {
-  crashNoteOf,
-  isMarker,
-  itemOf,
-  parseItemName,
-  parseRegistration,
-  idAndKeyOf,
-} from '../../../../lib/recipes/old-queue/znodes/queue-format.js'
+import type { CommandBatch } from '../../../../lib/recipes/log/log-znodes.js'
+import { parseNote } from '../../../../lib/recipes/queue/stored/notes.js'
+import type { Command, Result } from '../../../../lib/recipes/queue/table/commands.js'
+import type { StoredCommands } from '../../../../lib/recipes/queue/table/commands.js'
+import { byPlace } from '../../../../lib/recipes/queue/table/job-order.js'
+import { JobTable } from '../../../../lib/recipes/queue/table/job-table.js'
+import type { Job } from '../../../../lib/recipes/queue/table/job.js'
 
-/** What the name of a new znode tells of its item. */
-export interface Stored {
-  readonly path: string
-  readonly id: string | undefined
-  readonly key: string | undefined
-  readonly priority: number
-  readonly isTemporary: boolean
-  readonly delayMs: number
-}
-
-/** The first line of a completed job's znode. */
+/** What a completed job has stored. */
 export interface Kept {
   readonly result?: unknown
   readonly progress?: unknown
-  readonly attempts: number
 }
 
-/** `data` names the item, as it is after the change. */
+/** `data` names the job, and `run` is the id of the batch that has taken it. */
 export type Change =
-  /** A put. It has no `stored` if it has written an item in place. */
-  | { readonly kind: 'write'; readonly data: string; readonly stored?: Stored }
-  | { readonly kind: 'move' | 'revive'; readonly data: string; readonly stored: Stored }
-  | { readonly kind: 'lock'; readonly data: string; readonly path: string }
-  | { readonly kind: 'unlock' | 'death' | 'fail' | 'bury'; readonly data: string }
-  | { readonly kind: 'remove'; readonly data: string; readonly kept?: Kept | undefined }
-  | { readonly kind: 'progress' | 'end progress'; readonly data: string; readonly value: string }
-  | { readonly kind: 'cancel running' | 'remove completed'; readonly data: string }
-  /** The deletion of the lock or the key marker of a job that was cancelled while it ran. */
-  | { readonly kind: 'release'; readonly data: string; readonly part: 'holder' | 'key' }
-  | { readonly kind: 'end retry delay' | 'remove letter'; readonly data: string }
-  | { readonly kind: 'notice crash'; readonly data: string; readonly dueAt: number }
+  | { readonly kind: 'put'; readonly data: string; readonly id: string | undefined; readonly result: Result }
+  | { readonly kind: 'cancel' | 'runNow'; readonly id: string; readonly result: Result }
   | { readonly kind: 'pause'; readonly duration: number | undefined }
-  | { readonly kind: 'end pause'; readonly isTimed: boolean }
-  | { readonly kind: 'registrations'; readonly count: number }
+  /** `trim` stands for the removal of one completed job. */
+  | { readonly kind: 'resume' | 'trim' }
+  | { readonly kind: 'take'; readonly data: string; readonly owner: string; readonly run: string }
+  /** `death` is no command, but the deletion of the owner's ephemeral. */
+  | { readonly kind: 'leave' | 'death'; readonly owner: string }
+  | { readonly kind: 'remove' | 'retry' | 'hasten'; readonly data: string }
+  | ({ readonly data: string; readonly run: string } & (
+      | { readonly kind: 'complete'; readonly kept: Kept | undefined; readonly result: Result }
+      | { readonly kind: 'fail' | 'bury' | 'release' | 'requeue' }
+      | { readonly kind: 'expire'; readonly backoffMs: number }
+      | { readonly kind: 'progress'; readonly value: unknown }
+    ))
 
-interface Write {
-  readonly kind: 'create' | 'delete' | 'setData'
-  readonly path: string
-  readonly folder: string
-  readonly name: string
-  readonly data: string
+export interface Commit {
+  readonly zxid: number
+  /** The id of the session that has sent the txn. */
+  readonly session: number | undefined
+  readonly changes: readonly Change[]
+  /** Set for a batch. Its time is by the leader's clock. */
+  readonly batch?: { readonly time: number; readonly jobs: Jobs } | undefined
 }
+
+/** The unfinished jobs in the order of their places, and the others in that of their ends. */
+export interface Jobs {
+  readonly unfinished: readonly Row[]
+  readonly dead: readonly string[]
+  readonly completed: readonly string[]
+}
+
+export interface Row {
+  readonly data: string
+  readonly id: string | undefined
+  readonly key: string | undefined
+  readonly priority: number
+  readonly createdAt: number
+  readonly failures: number
+  readonly deaths: number
+  readonly delayMs: number
+  readonly run: string | undefined
+}
+
+const WITH_BYTES = new Set(['put', 'replace', 'complete', 'fail', 'expire', 'bury', 'move'])
 
 export class ChangeReader {
+  /** It has had every batch, and no checkpoint. */
+  readonly table: JobTable = new JobTable()
+  /** The zxid of the last batch. */
+  zxid = 0
   readonly #queue: string
-  /** The data of the items and of the dead letters, by their names. */
-  readonly #items = new Map<string, { readonly data: string; readonly path: string }>()
-  readonly #letters = new Map<string, string>()
-  readonly #completed = new Map<string, string>()
-  /** The values of the znodes in `progress`, by their names. */
-  readonly #progress = new Map<string, string>()
-  /** What the deletions of cancelled jobs' locks and key markers will mean, by their names. */
-  readonly #releases = new Map<string, Change & { readonly kind: 'release' }>()
-  /** The names of the locked items. */
-  readonly #locks = new Set<string>()
-  readonly #registrations = new Set<string>()
-  readonly #notes = new Set<string>()
+  readonly #segments = new Map<string, Buffer>()
+  readonly #owners = new Set<string>()
 
   constructor(queue: string) {
     this.#queue = queue
   }
 
-  read({ body }: Txn): Change[] {
-    const writes = operationsOf(body).flatMap((operation) => this.#writeOf(operation))
-    const isSessionEnd = body.kind === 'closeSession' || body.kind === 'register'
+  read(zxid: number, { body, time, origin }: Txn): Commit | undefined {
     const changes: Change[] = []
-    while (writes.length > 0) {
-      const change = this.#changeOf(writes.shift()!, writes)
-      if (change === undefined) continue
-      changes.push(isSessionEnd && change.kind === 'unlock' ? { ...change, kind: 'death' } : change)
+    let stored: CommandBatch<StoredCommands> | undefined
+    for (const operation of operationsOf(body)) {
+      if (operation.kind !== 'create' && operation.kind !== 'delete') continue
+      if (!operation.path.startsWith(`${this.#queue}/`)) continue
+      const [, role, name = ''] = /^(queue-batch|segment|owner)-(.*)/.exec(nameOf(operation.path)) ?? []
+      const data = operation.kind === 'create' ? Buffer.from(operation.data ?? []) : undefined
+      if (role === 'queue-batch' && data) stored = JSON.parse(String(data)) as typeof stored
+      if (role === 'segment' && data) this.#segments.set(name, data)
+      else if (role === 'segment') this.#segments.delete(name)
+      if (role === 'owner' && data) this.#owners.add(name)
+      else if (role === 'owner' && this.#owners.delete(name))
+        changes.push({ kind: 'death', owner: name })
     }
-    return changes
+    const session = origin?.session
+    if (stored === undefined) return changes.length > 0 ? { zxid, session, changes } : undefined
+    this.zxid = zxid
+    changes.push(...this.#apply(stored, time))
+    return { zxid, session, changes, batch: { time, jobs: this.#jobs() } }
   }
 
   /** A restore ends all sessions without a txn. */
   endSessions(): Change[] {
-    const locked = [...this.#locks].flatMap((name) => this.#items.get(name) ?? [])
-    this.#locks.clear()
-    this.#registrations.clear()
-    const deaths = locked.map(({ data }): Change => ({ kind: 'death', data }))
-    const releases = [...this.#releases.values()].filter(({ part }) => part === 'holder')
-    for (const [name, { part }] of this.#releases)
-      if (part === 'holder') this.#releases.delete(name)
-    return [...deaths, ...releases, { kind: 'registrations', count: 0 }]
+    const changes = Array.from(this.#owners, (owner): Change => ({ kind: 'death', owner }))
+    this.#owners.clear()
+    return changes
   }
 
-  #writeOf(operation: OperationTxn): Write[] {
-    if (operation.kind === 'check' || !operation.path.startsWith(`${this.#queue}/`)) return []
-    const { kind, path } = operation
-    const [folder = '', name, deeper] = path.slice(this.#queue.length + 1).split('/')
-    if (name === undefined || deeper !== undefined) return []
-    const data = kind === 'delete' ? '' : Buffer.from(operation.data ?? []).toString()
-    return [{ kind, path, folder, name, data }]
-  }
-
-  /** @param later The other writes of the txn. Those that belong to this change are taken out. */
-  #changeOf(write: Write, later: Write[]): Change | undefined {
-    if (isItem(write)) return this.#itemChange(write, later)
-    const release = this.#releases.get(write.name)
-    const mayRelease = write.folder === 'locks' || write.folder === 'temporary'
-    if (mayRelease && write.kind === 'delete' && this.#releases.delete(write.name)) return release
-    if (write.folder === 'completed' && write.kind === 'delete')
-      return { kind: 'remove completed', data: this.#completed.get(write.name)! }
-    if (write.folder === 'progress') return this.#progressChange(write)
-    if (write.folder === 'locks') return this.#lockChange(write, later)
-    if (write.folder === 'begun') return this.#crashChange(write)
-    if (write.folder === 'retries') return this.#retryChange(write)
-    if (write.folder !== 'dead' || write.kind !== 'delete') return undefined
-    const data = this.#letters.get(write.name)!
-    const creation = takeOut(later, (other) => other.kind === 'create' && isItem(other))
-    if (creation === undefined) return { kind: 'remove letter', data }
-    return { kind: 'revive', data: creation.data, stored: this.#store(creation) }
-  }
-
-  #itemChange(write: Write, later: Write[]): Change | undefined {
-    const { kind, name, path } = write
-    if (kind === 'create') return { kind: 'write', data: write.data, stored: this.#store(write) }
-    const { data } = this.#items.get(name)!
-    // A replacement writes the entry of the id after the item.
-    const isReplacement = later.some((other) => other.kind === 'setData' && isMarker(other.name))
-    if (kind === 'setData') {
-      // A delayed item is written to learn the leader's time.
-      if (!isReplacement && parseItemName(name)!.delayMs > 0) return undefined
-      if (!isReplacement) return (this.#locks.delete(name), { kind: 'fail', data: write.data })
-      this.#items.set(name, { data: write.data, path })
-      takeOut(later, (other) => other.kind === 'create' && other.name.startsWith(`${name}@`))
-      return { kind: 'write', data: write.data }
+  #apply({ commands: stored, seen }: CommandBatch<StoredCommands>, time: number): Change[] {
+    const { table } = this
+    const [run, [, ...commands]] = [String(seen), stored]
+    const names = new Map(Array.from(table.jobs.values(), (job) => [job.number, this.#dataOf(job)]))
+    const results = table.apply(stored, time, run)
+    const changes: Change[] = []
+    const takes: Change[] = []
+    let offset = 0
+    for (const [at, command] of commands.entries()) {
+      const result = results[at]!
+      const bytes = WITH_BYTES.has(command[0]) ? Number(command[1]) : 0
+      const payload = bytes > 0 ? this.#segments.get(run)!.subarray(offset, offset + bytes) : undefined
+      offset += bytes
+      if (command[0] !== 'take') changes.push(...changesOf(command, result, payload, names))
+      else
+        for (const number of result as number[]) {
+          const data = this.#dataOf(table.jobs.get(number)!)
+          takes.push({ kind: 'take', data, owner: command[1], run })
+        }
     }
-    this.#items.delete(name)
-    const isNew = (other: Write): boolean => isItem(other) || other.folder === 'dead'
-    const creation = takeOut(later, (other) => other.kind === 'create' && isNew(other))
-    if (creation === undefined) return this.#removal(data, later)
-    if (creation.folder !== 'dead') {
-      const stored = this.#store(creation)
-      return { kind: isReplacement ? 'write' : 'move', data: creation.data, stored }
-    }
-    this.#letters.set(creation.name, creation.data)
-    return { kind: 'bury', data: creation.data }
+    return [...changes, ...takes]
   }
 
-  #cancellation(name: string, later: Write[]): Change | undefined {
-    const { data } = this.#items.get(name)!
-    if (!takeOut(later, (other) => other.name === name && isItem(other))) return undefined
-    this.#items.delete(name)
-    const { keyMarker } = parseItemName(name)!
-    this.#releases.set(name, { kind: 'release', data, part: 'holder' })
-    if (keyMarker) this.#releases.set(keyMarker, { kind: 'release', data, part: 'key' })
-    return { kind: 'cancel running', data }
+  #dataOf({ value }: Job): string {
+    const { segment, start, bytes } = value!
+    return this.#segments.get(segment.name)?.toString('latin1', start, start + bytes) ?? 'deleted'
   }
 
-  #removal(data: string, later: Write[]): Change {
-    const record = takeOut(
-      later,
-      (one) => one.folder === 'completed' && one.data.endsWith(`\n${data}`),
-    )
-    if (record === undefined) return { kind: 'remove', data }
-    this.#completed.set(record.name, data)
-    return { kind: 'remove', data, kept: JSON.parse(record.data.split('\n')[0]!) as Kept }
+  #jobs(): Jobs {
+    const { jobs, dead, completed, time } = this.table
+    const dataOf = (job: Job): string => this.#dataOf(job)
+    const unfinished = [...jobs.values()]
+      .filter(({ state, run }) => state === 'waiting' || (run && run.isCancelled !== true))
+      .sort(byPlace)
+      .map((job): Row => {
+        const { id, key, priority, createdAt, failures, crashes: deaths } = job
+        const [data, delayMs, run] = [dataOf(job), Math.max(job.dueAt - time, 0), job.run?.id]
+        return { data, id, key, priority, createdAt, failures, deaths, delayMs, run }
+      })
+    return { unfinished, dead: Array.from(dead, dataOf), completed: Array.from(completed, dataOf) }
   }
+}
 
-  #progressChange({ kind, name, data }: Write): Change | undefined {
-    const item = this.#items.get(name.replace(/@\d+$/, ''))
-    if (kind === 'delete')
-      return item && { kind: 'end progress', data: item.data, value: this.#progress.get(name)! }
-    const { progress } = JSON.parse(data) as { progress: string }
-    this.#progress.set(name, progress)
-    return { kind: 'progress', data: item?.data ?? name, value: progress }
+/** @param names The data of the jobs by their numbers. A put adds to it. */
+function changesOf(
+  command: Exclude<Command, { 0: 'take' }>,
+  result: Result,
+  payload: Buffer | undefined,
+  names: Map<number, string>,
+): Change[] {
+  const inRun = (job: number, run: string) => ({ data: names.get(job) ?? 'unknown', run })
+  switch (command[0]) {
+    case 'put':
+    case 'replace':
+      if (typeof result === 'number') names.set(result, String(payload))
+      return [{ kind: 'put', data: String(payload), id: command[2] ?? undefined, result }]
+    case 'cancel':
+    case 'runNow':
+      return [{ kind: command[0], id: String(command[1]), result }]
+    case 'pause':
+      return [{ kind: 'pause', duration: command[1] ?? undefined }]
+    case 'resume':
+      return [{ kind: 'resume' }]
+    case 'leave':
+      return [{ kind: 'leave', owner: command[1] }]
+    case 'complete':
+      return [{ kind: 'complete', ...inRun(command[2], command[3]), kept: keptIn(payload), result }]
+    case 'fail':
+    case 'bury':
+      return [{ kind: command[0], ...inRun(command[2], command[3]) }]
+    case 'expire':
+      return [{ kind: 'expire', ...inRun(command[2], command[3]), backoffMs: command[4] }]
+    case 'release':
+      return [{ kind: command[3] === null ? 'release' : 'requeue', ...inRun(command[1], command[2]) }]
+    case 'progress':
+      return [{ kind: 'progress', ...inRun(command[1], command[2]), value: decodeValue(command[3]) }]
+    case 'remove':
+    case 'retry':
+    case 'hasten':
+      return result === true ? [{ kind: command[0], data: names.get(command[1])! }] : []
+    case 'trim':
+      return Array.from({ length: Number(result) }, () => ({ kind: 'trim' }))
+    default:
+      // Any other command must leave the jobs as they are.
+      return []
   }
+}
 
-  #lockChange({ kind, name, path, data }: Write, later: Write[]): Change | undefined {
-    if (name.startsWith('paused')) {
-      const isTimed = name !== 'paused'
-      if (kind === 'delete') return { kind: 'end pause', isTimed }
-      return { kind: 'pause', duration: isTimed ? Number(data) : undefined }
-    }
-    if (data === 'cancelled') return this.#cancellation(name, later)
-    const item = this.#items.get(name)
-    if (kind === 'delete')
-      return this.#locks.delete(name) && item ? { kind: 'unlock', data: item.data } : undefined
-    // A lock that the same txn deletes only checks that there is none.
-    if (takeOut(later, (other) => other.kind === 'delete' && other.path === path)) return undefined
-    this.#locks.add(name)
-    return item && { kind: 'lock', ...item }
-  }
-
-  /** A late failure writes the same note again. */
-  #crashChange({ name, data }: Write): Change | undefined {
-    const [item, note] = [this.#items.get(itemOf(name)), crashNoteOf(Buffer.from(data))]
-    if (!item || !note || this.#notes.has(name + data)) return undefined
-    this.#notes.add(name + data)
-    return { kind: 'notice crash', data: item.data, dueAt: note.dueAt }
-  }
-
-  #retryChange({ kind, name }: Write): Change | undefined {
-    if (parseRegistration(name) !== undefined) {
-      if (kind === 'delete') this.#registrations.delete(name)
-      else this.#registrations.add(name)
-      return { kind: 'registrations', count: this.#registrations.size }
-    }
-    const item = this.#items.get(/^(.*)@\d+-0+$/.exec(name)?.[1] ?? '')
-    return item && kind === 'create' ? { kind: 'end retry delay', data: item.data } : undefined
-  }
-
-  #store({ name, path, data }: Write): Stored {
-    const item = parseItemName(name)!
-    const [{ id, key }, { priority, isTemporary, delayMs }] = [idAndKeyOf(item), item]
-    this.#items.set(name, { data, path })
-    return { path, id, key, priority, isTemporary, delayMs }
-  }
+function keptIn(note: Buffer | undefined): Kept | undefined {
+  const { result, progress } = parseNote(note)
+  return note && { result: result && decodeValue(result), progress: progress && decodeValue(progress) }
 }
 
 export function operationsOf(body: TxnBody): readonly OperationTxn[] {
@@ -239,13 +218,4 @@ export function operationsOf(body: TxnBody): readonly OperationTxn[] {
     default:
       return []
   }
-}
-
-function isItem({ folder, name }: Write): boolean {
-  return (folder === 'items' || folder === 'temporary') && name.startsWith('item-')
-}
-
-function takeOut(writes: Write[], test: (write: Write) => boolean): Write | undefined {
-  const at = writes.findIndex(test)
-  return at < 0 ? undefined : writes.splice(at, 1)[0]
 }

@@ -3,7 +3,7 @@
  * in one order.
  */
 import type { ListedItem } from '../../../../lib/recipes/index.js'
-import type { Change } from './changes.js'
+import type { Commit } from './changes.js'
 import type { AnyState, Completion, PutOptions, Retention } from './model.js'
 
 /** The data of each put is unique, so it names the put and its item. */
@@ -55,6 +55,8 @@ export interface Consumer {
   readonly rateMs: number
   readonly keepCompleted?: Retention | undefined
   readonly timeoutMs?: number | undefined
+  /** True for the last consumer, which has no `retryDelay`. */
+  readonly isDraining?: boolean
 }
 
 /** The program has got a locked item. */
@@ -63,9 +65,10 @@ export interface Run {
   readonly data: string
   readonly id: string | undefined
   readonly key: string | undefined
-  readonly path: string
-  readonly token: number
-  readonly lockZxid: number
+  /** Counts the runs. */
+  readonly number: number
+  /** Most jobs do not read it, because their success would then not count after a loss. */
+  readonly token: number | undefined
   readonly attempt: number
   readonly createdAt: number
   readonly startedAt: number
@@ -82,15 +85,6 @@ export interface Run {
   readonly reports: { readonly value: string; readonly at: number }[]
   /** When its signal was aborted with `JOB_CANCELLED`. It is missing unless the job listens. */
   cancelledAt?: number
-}
-
-export interface Commit {
-  readonly zxid: number
-  /** By the leader's clock. */
-  readonly time: number
-  /** The id of the session that has sent the txn. */
-  readonly session: number | undefined
-  readonly changes: readonly Change[]
 }
 
 export type Event =
@@ -133,8 +127,8 @@ export class History {
         return `session ${consumer.caller} starts ${data}, attempt ${attempt}, which ends with ${ending}`
       }
       case 'commit': {
-        const { time, session = 0, changes } = event.commit
-        return `    commit of session ${this.callers.get(session)} at ${time}: ${show(changes)}`
+        const { batch, session = 0, changes } = event.commit
+        return `    commit of session ${this.callers.get(session)} at ${batch?.time}: ${show(changes)}`
       }
       case 'ask':
       case 'cease':

@@ -1,7 +1,7 @@
 /**
  * The reference model of a queue: what each call of docs/reference/recipes/queue.md and
- * job-results.md does, in one process and with plain arrays. Each method is one atomic step. `now`
- * is always the leader's clock, in ms.
+ * job-results.md does, in one process and with plain arrays. Each method is one atomic step. Times
+ * are those of the leader's clock, in ms.
  *
  * Items and arrays are never changed in place, so `copy` is cheap, and an item that is identical in
  * two copies has not changed between them. replay.ts compares the real queue with this model, and
@@ -23,8 +23,6 @@ export interface PutOptions {
   readonly replace?: boolean | undefined
   readonly attempts?: number | undefined
   readonly retryDelay?: number | undefined
-  /** The option `temporary` of the `Queue`. */
-  readonly isTemporary?: boolean | undefined
 }
 
 /** The options that all consumers have. */
@@ -53,6 +51,13 @@ export interface Completion {
 /** How a call of `result` ends. */
 export type Outcome = { readonly value: unknown } | 'JOB_FAILED' | 'NO_RESULT'
 
+interface Holder {
+  readonly owner: string
+  readonly run: string
+  /** True if the owner's session has ended. */
+  readonly isGone: boolean
+}
+
 export interface Item {
   /** Counts the puts and the retries of dead letters. It gives the order within a key. */
   readonly number: number
@@ -62,16 +67,13 @@ export interface Item {
   readonly id: string | undefined
   readonly key: string | undefined
   readonly priority: number
-  readonly isTemporary: boolean
   readonly attempts: number | undefined
   readonly retryDelay: number | undefined
-  /** Set until the item is promoted. Such an item has no position yet. */
+  /** Set until the item is due. Such an item has no position yet. */
   readonly delayedBy: 'put' | 'requeue' | undefined
-  /** The end of its delay, of its backoff, or of the delay of a replacement. */
+  /** The end of its delay or its backoff. For a completed job: the time of its completion. */
   readonly dueAt: number
-  /**
-   * True if `dueAt` comes from the consumers' `retryDelay`, which holds only while a consumer runs.
-   */
+  /** True if `dueAt` comes from the consumers' `retryDelay`, so that a new one may shorten it. */
   readonly awaitsRetry: boolean
   /** The time of the put, or of the retry of a dead letter. */
   readonly createdAt: number
@@ -79,11 +81,11 @@ export interface Item {
   /** The failures before the last `requeue` that has moved it. They make it no repeat. */
   readonly earlierFailures: number
   readonly deaths: number
-  /** The session that has locked it. */
-  readonly holder: number | undefined
+  /** Set from its take until its run ends, or until the crash of its owner is counted. */
+  readonly holder: Holder | undefined
   /** True if it was replaced during the present lock. */
   readonly isReplaced: boolean
-  /** True if it has failed before, or if `replace` has made it run once more. */
+  /** True if it has failed or crashed before, or if `replace` has made it run once more. */
   readonly isRepeat: boolean
   /** The newest value that the present attempt has stored. */
   readonly progress: string | undefined
@@ -104,11 +106,11 @@ const NO_ATTEMPTS = {
 
 /** The order in which items start while none starves. */
 export function compareItems(left: Item, right: Item): number {
-  return (
-    left.priority - right.priority ||
-    Number(left.isTemporary) - Number(right.isTemporary) ||
-    left.place - right.place
-  )
+  return left.priority - right.priority || left.place - right.place
+}
+
+function compareDelays(left: Item, right: Item): number {
+  return left.dueAt - right.dueAt || left.place - right.place
 }
 
 function compareNumbers(left: Item, right: Item): number {
@@ -123,12 +125,12 @@ export class QueueModel {
   deadLetters: readonly Item[] = []
   /** The oldest first. */
   completed: readonly Item[] = []
-  /** The jobs that were cancelled while they ran, and that still have their lock or their key. */
+  /** The jobs that were cancelled while they ran, and whose runs have not ended. */
   cancelled: readonly Item[] = []
-  isPausedUntilResume = false
+  /** `Infinity` until `resume`. */
   pausedUntil: number = -Infinity
-  /** True while a consumer has announced its `retryDelay`. */
-  isRetryDelayKnown = false
+  /** The time of the last write. */
+  now: number = -Infinity
   #count = 0
 
   constructor(options: RetryOptions) {
@@ -149,31 +151,39 @@ export class QueueModel {
     return Object.assign(this.copy(), { items, cancelled: [] })
   }
 
+  /**
+   * A clock that is set back makes no wait longer. The delayed items that are due go to the end of
+   * their priorities.
+   */
+  setClock(now: number): void {
+    const stepMs = Math.max(this.now - now, 0)
+    this.now = now
+    if (stepMs > 0) {
+      const shift = (item: Item): Item => ({ ...item, dueAt: item.dueAt - stepMs })
+      this.items = this.items.map(shift)
+      this.completed = this.completed.map(shift)
+      this.pausedUntil -= stepMs
+    }
+    const due = this.items.filter(({ delayedBy, dueAt }) => delayedBy && dueAt <= now)
+    for (const item of due.sort(compareDelays)) this.endDelay(item)
+  }
+
   // The calls of producers.
 
-  /** @returns The new or replaced item; `undefined` if the call does nothing. */
-  put(now: number, data: string, options: PutOptions): Item | undefined {
+  /** @returns false if the call does nothing. */
+  put(data: string, options: PutOptions): boolean | 'conflict' {
     const { id, key, priority = DEFAULT_PRIORITY, delay = 0, attempts, retryDelay } = options
     const present = this.withId(id)
     if (present !== undefined)
-      return options.replace === true ? this.#replace(now, present, data, options) : undefined
-    const isTemporary = options.isTemporary === true
-    const item = this.#add({
-      data,
-      id,
-      key,
-      priority,
-      isTemporary,
-      attempts,
-      retryDelay,
-      createdAt: now,
-    })
-    return this.#moveToEnd(item, now, delay, 'put')
+      return options.replace === true && this.#replace(present, data, options)
+    this.#moveToEnd(this.#add({ data, id, key, priority, attempts, retryDelay }), delay, 'put')
+    return true
   }
 
   /** The item keeps its priority, its key and its place. If it is running, it runs once more. */
-  #replace(now: number, item: Item, data: string, options: PutOptions): Item {
-    const { delay, attempts, retryDelay } = options
+  #replace(item: Item, data: string, options: PutOptions): true | 'conflict' {
+    const { key = item.key, priority = item.priority, delay, attempts, retryDelay } = options
+    if (key !== item.key || priority !== item.priority) return 'conflict'
     const isReplaced = item.holder !== undefined
     const replaced = this.#change(item, {
       data,
@@ -187,38 +197,30 @@ export class QueueModel {
       isRepeat: item.isRepeat || isReplaced,
     })
     if (item.delayedBy === undefined)
-      return this.#change(replaced, { dueAt: delay ? now + delay : -Infinity })
-    const keptMs = item.delayedBy === 'put' ? item.dueAt - now : 0
-    return this.#moveToEnd(replaced, now, delay ?? keptMs, 'put')
+      this.#change(replaced, { dueAt: delay ? this.now + delay : -Infinity })
+    else if (delay !== undefined || item.delayedBy === 'requeue')
+      this.#moveToEnd(replaced, delay ?? 0, item.delayedBy)
+    return true
   }
 
   cancel(id: string, running = false): boolean {
     const item = this.withId(id)
     if (item === undefined || (item.holder !== undefined && !running)) return false
-    this.remove(item)
+    this.discard(item)
     if (item.holder !== undefined) this.cancelled = [...this.cancelled, item]
     return true
   }
 
-  /**
-   * A failed item has a delay to end also while no consumer runs, because the next consumer would
-   * wait for it.
-   */
-  runNow(now: number, id: string): boolean {
+  runNow(id: string): boolean {
     const item = this.withId(id)
-    if (item === undefined || item.holder !== undefined) return false
-    if (now >= item.dueAt && (!item.awaitsRetry || this.isRetryDelayKnown)) return false
+    if (item === undefined || item.holder !== undefined || this.now >= item.dueAt) return false
     this.endDelay(item)
     return true
   }
 
-  /**
-   * The effect of `runNow`. It also happens by itself to an item with `delayedBy`, when that is
-   * due.
-   */
-  endDelay(item: Item): Item {
-    if (item.delayedBy !== undefined) return this.#moveToEnd(item, 0, 0, undefined)
-    return this.#change(item, { dueAt: -Infinity, awaitsRetry: false })
+  endDelay(item: Item): void {
+    if (item.delayedBy !== undefined) this.#moveToEnd(item, 0, undefined)
+    else this.#change(item, { dueAt: -Infinity, awaitsRetry: false })
   }
 
   // The calls that read.
@@ -247,9 +249,8 @@ export class QueueModel {
   }
 
   stateOf(now: number, item: Item): State {
-    if (item.holder !== undefined) return 'running'
-    const isTimeKnown = !item.awaitsRetry || this.isRetryDelayKnown
-    return now < item.dueAt && isTimeKnown ? 'delayed' : 'waiting'
+    if (item.holder !== undefined) return item.holder.isGone ? 'waiting' : 'running'
+    return now < item.dueAt ? 'delayed' : 'waiting'
   }
 
   /** `counts` gives the lengths of these lists, and `clear` removes one. */
@@ -262,40 +263,45 @@ export class QueueModel {
     )
   }
 
-  isPaused(now: number): boolean {
-    return this.isPausedUntilResume || now < this.pausedUntil
+  /** Returns the items in the order of their present or future places. */
+  inOrder(): Item[] {
+    const delayed = this.items.filter(({ delayedBy }) => delayedBy).sort(compareDelays)
+    const placed = this.items.filter(({ delayedBy }) => !delayedBy).sort(compareItems)
+    return [...placed, ...delayed].sort((left, right) => left.priority - right.priority)
   }
 
   // The calls of operators.
 
   /** Never shortens a pause. */
-  pause(now: number, duration: number | undefined): void {
-    if (duration === undefined) this.isPausedUntilResume = true
-    else this.pausedUntil = Math.max(this.pausedUntil, now + duration)
+  pause(duration = Infinity): void {
+    this.pausedUntil = Math.max(this.pausedUntil, this.now + duration)
   }
 
-  /** `resume` takes this step for both kinds of pauses. */
-  endPause(kind: 'timed' | 'until resume'): void {
-    if (kind === 'timed') this.pausedUntil = -Infinity
-    else this.isPausedUntilResume = false
+  resume(): void {
+    this.pausedUntil = -Infinity
   }
 
-  /**
-   * `retryAll` does this for each dead letter, the oldest first. Returns `undefined` if the id is
-   * in use.
-   */
-  retry(now: number, letter: Item): Item | undefined {
-    if (this.withId(letter.id) !== undefined) return undefined
+  /** `retryAll` does this for each dead letter, the oldest first. Fails if the id is in use. */
+  retry(letter: Item): boolean {
+    if (this.withId(letter.id) !== undefined || !this.deadLetters.includes(letter)) return false
     this.remove(letter)
-    return this.#add({ ...letter, createdAt: now })
+    this.#add(letter)
+    return true
   }
 
-  /** The effect of `take`, of `clear`, and of a dead letter's `delete`. */
+  /** The effect of `clear`, and of a dead letter's `delete`. An id gives no earlier result. */
+  discard(item: Item): void {
+    if (item.id !== undefined && this.items.includes(item))
+      this.completed = this.completed.filter(({ id }) => id !== item.id)
+    this.remove(item)
+  }
+
   remove(item: Item): void {
-    this.items = this.items.filter((other) => other !== item)
-    if (this.deadLetters.includes(item))
-      this.deadLetters = this.deadLetters.filter((other) => other !== item)
-    if (item.completion) this.completed = this.completed.filter((other) => other !== item)
+    const without = (list: readonly Item[]): readonly Item[] =>
+      list.includes(item) ? list.filter((other) => other !== item) : list
+    this.items = without(this.items)
+    this.deadLetters = without(this.deadLetters)
+    this.completed = without(this.completed)
   }
 
   // The steps of consumers.
@@ -308,30 +314,40 @@ export class QueueModel {
   }
 
   /** Tells why the program must not get the item now. */
-  obstacleOf(now: number, item: Item): string | undefined {
+  obstacleOf(item: Item): string | undefined {
     const blocker = this.blockerOf(item)
+    if (item.holder !== undefined || !this.items.includes(item)) return 'it does not wait'
     if (blocker !== undefined) return `${blocker.data} comes first in the key ${item.key}`
-    if (this.isPaused(now)) return 'the queue is paused'
-    return now < item.dueAt ? `it is due only in ${item.dueAt - now} ms` : undefined
+    if (this.now < this.pausedUntil) return 'the queue is paused'
+    return this.now < item.dueAt ? `it is due only in ${item.dueAt - this.now} ms` : undefined
   }
 
   /** The item counts as running from now on, also if the consumer unlocks it without running it. */
-  lock(item: Item, holder: number): void {
-    this.#change(item, { holder, isReplaced: false })
+  lock(item: Item, owner: string, run: string): void {
+    this.#change(item, { holder: { owner, run, isGone: false } })
   }
 
   /**
    * A plain `requeue`, an abort, the loss of the lock, and every end of a run during which the item
-   * was replaced.
+   * was replaced or cancelled.
    */
-  unlock(item: Item, isDeath = false): void {
-    const deaths = item.deaths + Number(isDeath)
-    this.#change(item, { holder: undefined, isReplaced: false, progress: undefined, deaths })
+  unlock(item: Item): Item {
+    this.cancelled = this.cancelled.filter((other) => other !== item)
+    return this.#change(item, { holder: undefined, isReplaced: false, progress: undefined })
   }
 
-  /** blame-model.ts has the rules for that time. */
-  backOff(item: Item, dueAt: number): void {
-    this.#change(item, { dueAt, awaitsRetry: false })
+  /** The item counts as waiting as soon as its owner is gone. */
+  orphan(item: Item): void {
+    const orphan = this.#change(item, { holder: { ...item.holder!, isGone: true } })
+    this.cancelled = this.cancelled.map((other) => (other === item ? orphan : other))
+  }
+
+  /** blame-model.ts has the rules for the backoff. */
+  crash(item: Item, backoffMs: number): void {
+    const unlocked = this.unlock(item)
+    if (item.isReplaced) return
+    const [deaths, dueAt] = [item.deaths + 1, this.now + backoffMs]
+    this.#change(unlocked, { deaths, dueAt, awaitsRetry: false, isRepeat: true })
   }
 
   report(item: Item, progress: string | undefined): void {
@@ -340,27 +356,20 @@ export class QueueModel {
 
   /** @param completion `undefined` without `keepCompleted`, and after `item.done()`. */
   done(item: Item, completion?: Completion): void {
-    if (item.isReplaced) return this.unlock(item)
     this.remove(item)
     if (completion === undefined) return
     const { progress } = completion
-    this.completed = [...this.completed, { ...item, ...NO_ATTEMPTS, progress, completion }]
+    const job = { ...item, ...NO_ATTEMPTS, dueAt: this.now, progress, completion }
+    this.completed = [...this.completed, job]
   }
 
   /** Returns the time from which a worker with these bounds deletes a completed job. */
   expiryOf(job: Item, { count = Infinity, age = Infinity }: Retention): number {
     const isSurplus = this.completed.slice(0, -count).includes(job)
-    return job.completion!.completedAt + Math.max(isSurplus ? 0 : age, KEPT_MS_MIN)
+    return job.dueAt + Math.max(isSurplus ? 0 : age, KEPT_MS_MIN)
   }
 
-  /** A cancelled job gives up its lock or its key. Only a crash separates the two steps. */
-  release(item: Item, part: 'holder' | 'key'): void {
-    this.cancelled = this.cancelled
-      .map((other) => (other === item ? { ...item, [part]: undefined } : other))
-      .filter(({ holder, key }) => holder !== undefined || key !== undefined)
-  }
-
-  fail(now: number, item: Item, error: unknown): void {
+  fail(item: Item, error: unknown): void {
     const { attempts = this.options.attempts, retryDelay = this.options.retryDelay } = item
     if (item.isReplaced || item.failures + 1 >= attempts) return this.bury(item)
     const isComputed = typeof retryDelay === 'function'
@@ -371,47 +380,41 @@ export class QueueModel {
       holder: undefined,
       progress: undefined,
       failures: item.failures + 1,
-      // Without a delay, the job is due even if the leader's clock goes back.
-      dueAt: delayMs === 0 ? -Infinity : now + delayMs,
+      dueAt: this.now + delayMs,
       awaitsRetry: item.retryDelay === undefined && !isComputed,
       isRepeat: true,
     })
   }
 
   /** `requeue` with `atEnd` or a delay. The item keeps its counts, and its place in its key. */
-  requeue(now: number, item: Item, delay: number): void {
+  requeue(item: Item, delay: number): void {
     if (item.isReplaced) this.unlock(item)
     else {
       const { failures, deaths } = item
       const counts = { failures, earlierFailures: failures, deaths }
-      const anew = this.#change(item, { ...NO_ATTEMPTS, ...counts, isTemporary: true })
-      this.#moveToEnd(anew, now, delay, 'requeue')
+      const anew = this.#change(item, { ...NO_ATTEMPTS, ...counts })
+      this.#moveToEnd(anew, delay, 'requeue')
     }
   }
 
   bury(item: Item): void {
-    if (item.isReplaced) return this.unlock(item)
+    if (item.isReplaced) return void this.unlock(item)
     this.remove(item)
     const letter = { ...item, ...NO_ATTEMPTS, failures: item.failures + 1 }
     this.deadLetters = [...this.deadLetters, letter]
   }
 
-  /** Lets the replay adopt a time that a process has estimated with its own clock. */
-  correctDelay(now: number, item: Item, delay: number): Item {
-    return this.#moveToEnd(item, now, delay, 'put')
-  }
-
-  #add(given: Omit<Item, keyof typeof NO_ATTEMPTS | 'number' | 'place' | 'delayedBy' | 'dueAt'>) {
+  #add(given: Pick<Item, 'data' | 'id' | 'key' | 'priority' | 'attempts' | 'retryDelay'>): Item {
     const number = (this.#count += 1)
-    const times = { delayedBy: undefined, dueAt: -Infinity }
+    const times = { delayedBy: undefined, dueAt: -Infinity, createdAt: this.now }
     const item: Item = { ...given, ...NO_ATTEMPTS, ...times, number, place: number }
     this.items = [...this.items, item]
     return item
   }
 
-  #moveToEnd(item: Item, now: number, delay: number, delayedBy: Item['delayedBy']): Item {
+  #moveToEnd(item: Item, delay: number, delayedBy: Item['delayedBy']): Item {
     const place = (this.#count += 1)
-    if (delay > 0) return this.#change(item, { place, delayedBy, dueAt: now + delay })
+    if (delay > 0) return this.#change(item, { place, delayedBy, dueAt: this.now + delay })
     return this.#change(item, { place, delayedBy: undefined, dueAt: -Infinity })
   }
 

@@ -3,12 +3,9 @@
  * txns a test cannot read.
  */
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
-import type { Session } from '../../../../lib/index.js'
-import { childrenOf } from '../../../../lib/recipes/common/reads.js'
 import type { QueueItem } from '../../../../lib/recipes/index.js'
 import { show } from './history.js'
-import type { Call, Event, History, Put, Run } from './history.js'
-import { QUEUE } from './recorded-queue.js'
+import type { Call, Event, History, Listed, Put, Run } from './history.js'
 import type { Scenario } from './scenario.js'
 
 /** Checks the items that are held at this instant, and forgets the others. */
@@ -44,7 +41,6 @@ export function heldProblem(
 export function historyProblem(
   { events }: History,
   { rate, retries }: Scenario,
-  deadLetters: readonly string[],
 ): string | undefined {
   const calls = events.flatMap((event) => (event.kind === 'call' ? event.call : []))
   const runs = events.flatMap((event) => (event.kind === 'start' ? event.run : []))
@@ -58,18 +54,9 @@ export function historyProblem(
   const problem = keyProblem(calls, runs) ?? resultProblem(calls, runs)
   if (problem !== undefined) return problem
   const taken = calls.flatMap(({ name, result }) => (name === 'take' && result ? [result] : []))
-  // The replay checks whether a replacement with an unknown outcome may be stored twice.
-  const mayRepeat = (data: unknown): boolean =>
-    calls.some(
-      (call) =>
-        call.name === 'put' &&
-        call.data === data &&
-        call.options.replace &&
-        call.outcome === 'unknown',
-    )
-  const twice = [...taken, ...deadLetters].find(
-    (data, at, all) => all.indexOf(data) < at && !mayRepeat(data),
-  )
+  const letters = calls.findLast((call) => call.name === 'list' && call.state === 'dead')!
+  const deadLetters = (letters.result as Listed[]).map(({ data }) => data)
+  const twice = [...taken, ...deadLetters].find((data, at, all) => all.indexOf(data) < at)
   if (twice !== undefined) return `${twice as string} has left the queue twice`
   const done = runs.filter(({ ending }) => ending === 'done').map(({ data }) => data)
   const ended = new Set([...taken, ...deadLetters, ...done])
@@ -83,7 +70,8 @@ export function historyProblem(
     // The clocks of two leaders may differ.
     if (id === undefined && (own[0]?.startedAt ?? Infinity) < beganAt + delay - 2000)
       return `${data} has started early`
-    if (put.result !== undefined && !ended.has(data) && !calls.some((call) => mayRemove(call, put)))
+    const isStored = put.result !== undefined && put.result !== 'conflict'
+    if (isStored && !ended.has(data) && !calls.some((call) => mayRemove(call, put)))
       lost.push(data)
   }
   const unknown = calls.filter(({ name, outcome }) => name === 'take' && outcome === 'unknown')
@@ -122,8 +110,8 @@ function resultProblem(calls: readonly Call[], runs: readonly Run[]): string | u
     )
     if (run === undefined) return `no job with the id ${call.id} has returned ${show(value)}`
     if (value === undefined) continue
-    if ((sources.get(run.path) ?? run) !== run) return `the result of ${run.data} has changed`
-    sources.set(run.path, run)
+    if ((sources.get(run.data) ?? run) !== run) return `the result of ${run.data} has changed`
+    sources.set(run.data, run)
   }
   return undefined
 }
@@ -136,26 +124,4 @@ function mayRemove(call: Call, put: Put): boolean {
   if (call.name === 'delete') return call.data === put.data
   if (call.name !== 'clear' || call.state === 'completed') return false
   return call.result !== 0 && call.filter?.(put.data) !== false
-}
-
-/** Returns the data of the dead letters. */
-export function deadLettersIn(session: Session): string[] {
-  const folder = `${QUEUE}/dead`
-  return childrenOf(session, folder).map((name) =>
-    String(session.getDataSync(`${folder}/${name}`).data),
-  )
-}
-
-/**
- * Names a znode that a drained queue must not have: an item, a marker, a lock, progress, or a
- * delivery record of this session.
- */
-export function strayIn(session: Session): string | undefined {
-  const isStray = (folder: string, name: string): boolean =>
-    folder === 'begun' ? name.endsWith(`@${session.id}`) : !name.startsWith('anchor-')
-  for (const folder of ['items', 'temporary', 'locks', 'progress', 'begun']) {
-    const stray = childrenOf(session, `${QUEUE}/${folder}`).find((name) => isStray(folder, name))
-    if (stray !== undefined) return `${folder}/${stray} is left`
-  }
-  return undefined
 }

@@ -5,8 +5,8 @@
  */
 import type { Kept } from './changes.js'
 import { describeCall, ensure, show } from './history.js'
-import type { Call, Commit, Consumer, Event, Run } from './history.js'
-import type { Completion, Item, QueueModel, Retention } from './model.js'
+import type { Call, Consumer, Event, Run } from './history.js'
+import type { Completion, Item, QueueModel } from './model.js'
 import type { Timing } from './progress.js'
 
 const REPORT_INTERVAL_MS = 100
@@ -81,7 +81,12 @@ export class Outcomes {
     this.#states.push({ model, at: this.#at })
   }
 
-  onLock(run: Run, lockedAt: number): void {
+  get isDraining(): boolean {
+    return [...this.#consumers.keys()].some(({ isDraining }) => isDraining)
+  }
+
+  onLock(run: Run): void {
+    const lockedAt = this.#model.now
     this.#attempts.set(run, { lockedAt, storedAt: 0, newest: -1, writes: 0, cancelledAt: Infinity })
   }
 
@@ -92,11 +97,11 @@ export class Outcomes {
   // Completed jobs.
 
   /** @param holder `undefined` if a success counts after its lock was lost. */
-  complete(item: Item, holder: Run | undefined, kept: Kept | undefined, { time }: Commit): void {
-    const hasSucceeded = ({ data, ending, endedAt }: Run): boolean =>
-      data === item.data && ending === 'done' && endedAt <= this.#at
-    const runs = holder ? [holder] : [...this.#attempts.keys()].filter(hasSucceeded)
-    const completions = runs.map((run) => this.#completionOf(run, time))
+  complete(item: Item, holder: Run | undefined, kept: Kept | undefined): void {
+    const hasSucceeded = ({ data, ending, endedAt, attempt }: Run): boolean =>
+      data === item.data && ending === 'done' && endedAt <= this.#at && attempt > item.failures
+    const runs = (holder ? [holder] : [...this.#attempts.keys()]).filter(hasSucceeded)
+    const completions = runs.map((run) => this.#completionOf(run, this.#model.now))
     const at = completions.findLastIndex((completion) => textOf(completion) === textOf(kept))
     ensure(
       at >= 0,
@@ -113,37 +118,24 @@ export class Outcomes {
     return { ...returned, progress: reports.at(-1)?.value, attempts: attempt, ...times }
   }
 
-  /** True if a worker of that session may delete completed jobs. */
-  hasRetention(caller: number): boolean {
-    return this.#retentionsOf(caller).length > 0
-  }
-
-  #retentionsOf(caller: number | undefined): Retention[] {
-    return [...this.#consumers.keys()]
+  /** A worker of that session removes the oldest completed job. */
+  trim(caller: number | undefined): void {
+    const model = this.#model
+    const job = model.completed[0]
+    ensure(job, () => 'retention: the model has no completed job')
+    const expiries = [...this.#consumers.keys()]
       .filter((consumer) => consumer.caller === (caller ?? consumer.caller))
-      .flatMap(({ keepCompleted }) => keepCompleted ?? [])
-  }
-
-  /** Tells why the workers of a session must not delete a completed job now. */
-  reasonToKeep(job: Item, caller: number | undefined, now: number): string | undefined {
-    const oldest = this.#model.completed[0]!
-    if (oldest !== job) return `${oldest.data} is older`
-    // A `clear` may have removed newer jobs since the worker has counted them.
-    const expiries = this.#retentionsOf(caller).flatMap((retention) =>
-      this.#states.map(({ model }) => model.expiryOf(job, retention)),
-    )
-    const earlyMs = Math.min(...new Set(expiries)) - now
-    return earlyMs > this.#timing.clockSkewMs ? `it expires only in ${earlyMs} ms` : undefined
+      .flatMap(({ keepCompleted }) => (keepCompleted ? model.expiryOf(job, keepCompleted) : []))
+    const earlyMs = Math.min(...expiries) - model.now
+    ensure(earlyMs <= 0, () => `retention: ${job.data} was deleted ${earlyMs} ms early`)
+    model.remove(job)
   }
 
   /** A running consumer deletes expired jobs, and frees the keys of crashed, cancelled ones. */
   #checkCleanup({ keepCompleted }: Consumer, since: number): void {
     const { lagMs, earliestClock } = this.#timing
     const [oldest] = this.#model.completed
-    // One scan finds a new job, and the next deletes it.
-    // A scan that races with that of another consumer may delete nothing.
-    const scans = this.#consumers.size > 1 ? 2 : 1
-    const checkedAt = this.#at - scans * RETENTION_INTERVAL_MS - 2 * lagMs
+    const checkedAt = this.#at - RETENTION_INTERVAL_MS - lagMs
     if (keepCompleted && oldest && checkedAt > since) {
       // A `clear` may have kept the jobs within their bound at the time of a scan.
       const between = this.#states.filter(({ at }) => at > checkedAt).map(({ model }) => model)
@@ -153,7 +145,7 @@ export class Outcomes {
         () => `retention: ${oldest.data} is still kept despite ${show(keepCompleted)}`,
       )
     }
-    const crashed = this.#model.cancelled.find(({ holder }) => holder === undefined)
+    const crashed = this.#model.cancelled.find(({ holder }) => holder!.isGone)
     const repairedAt = this.#at - REPAIR_MS - lagMs
     if (crashed && repairedAt > since)
       ensure(
@@ -223,26 +215,14 @@ export class Outcomes {
     if ((run.overranUntil ?? run.endedAt) <= this.#at) this.#active.delete(run)
   }
 
-  /** Returns the values that were the newest of a job in the caller's session during a call. */
-  ownProgressOf({ caller, beganAt }: Call): string[] {
-    return [...this.#attempts.keys()]
-      .filter((run) => run.consumer.caller === caller && run.endedAt >= beganAt)
-      .flatMap(({ reports }) =>
-        reports.filter((_, at) => (reports[at + 1]?.at ?? Infinity) >= beganAt),
-      )
-      .map(({ value }) => value)
-  }
-
-  report(item: Item, run: Run | undefined, value: string): void {
+  report(item: Item, run: Run | undefined, value: unknown): void {
     const at = run?.reports.findIndex((report) => report.value === value) ?? -1
     ensure(
       run && at >= 0,
-      () => `item.progress: ${value} is not from a running attempt of ${item.data}`,
+      () => `item.progress: ${show(value)} is not from a running attempt of ${item.data}`,
     )
     const attempt = this.#attempts.get(run)!
-    ensure(at >= attempt.newest, () => `item.progress: ${item.data} has gone back to ${value}`)
-    // A client may repeat a write whose answer it has lost.
-    if (at === attempt.newest) return
+    ensure(at > attempt.newest, () => `item.progress: ${item.data} has gone back to ${show(value)}`)
     ensure(
       attempt.writes * REPORT_INTERVAL_MS <= Math.ceil(this.#at - run.reports[0]!.at),
       () => `item.progress: ${item.data} writes too often`,
@@ -250,30 +230,17 @@ export class Outcomes {
     attempt.newest = at
     attempt.storedAt = this.#at
     attempt.writes += 1
-    this.#model.report(item, value)
+    this.#model.report(item, run.reports[at]!.value)
   }
 
-  /** Progress may go before the lock does, but not before the function has ended. */
-  endProgress(item: Item, run: Run | undefined, value: string): void {
-    if (item.progress !== value) return
-    ensure(
-      !this.#active.has(run!),
-      () => `item.progress: ${item.data} has lost ${value} while it runs`,
-    )
-    this.#model.report(item, undefined)
-  }
-
-  cancel(item: Item, run: Run | undefined): void {
+  onCancel(run: Run | undefined): void {
     if (run !== undefined) this.#attempts.get(run)!.cancelledAt = this.#at
-    this.#model.cancel(item.id!, true)
   }
 
-  release(item: Item, run: Run | undefined, part: 'holder' | 'key'): void {
-    ensure(
-      !run || !this.#active.has(run),
-      () => `cancellation: ${item.data} has lost its ${part} while it runs`,
-    )
-    this.#model.release(item, part)
+  /** A job that was cancelled or has timed out keeps its key until its function has ended. */
+  onEnd({ data }: Item, run: Run | undefined): void {
+    const endedAt = run?.overranUntil ?? run?.endedAt ?? 0
+    ensure(endedAt <= this.#at, () => `${data} was unlocked while its function runs`)
   }
 }
 
@@ -284,5 +251,5 @@ function endOf({ startedAt, endedAt, consumer }: Run): number {
 
 function textOf(kept: Kept | undefined): string {
   const result = kept?.result instanceof RegExp ? undefined : kept?.result
-  return show(kept && { result, progress: kept.progress, attempts: kept.attempts })
+  return show(kept && { result, progress: kept.progress })
 }

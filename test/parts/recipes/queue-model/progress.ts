@@ -30,7 +30,7 @@ import { compareItems } from './model.js'
 import type { Item, QueueModel } from './model.js'
 
 const STARVING_MS = 2000
-/** It covers the pause of a client that has lost a race. */
+/** It covers the time until a worker notices a crash. */
 const IDLE_MS = 600
 /**
  * A session that has failed with an item may leave it to the others for so long, also after each
@@ -90,9 +90,6 @@ export class Progress {
   #calmAt = Infinity
   #startedAt = 0
   #failedItemEndedAt = 0
-  #pausedAt = Infinity
-  #abortedAt = -Infinity
-  #replacedAt = -Infinity
 
   constructor(timing: Timing) {
     this.#timing = timing
@@ -106,7 +103,6 @@ export class Progress {
     this.#at = at
     if (this.wasCalm(at)) this.#checkIdling()
     if (event.kind === 'calm') this.#calmAt = at
-    if (event.kind === 'abort') this.#abortedAt = at
     if (event.kind === 'ask' || event.kind === 'cease' || event.kind === 'abort')
       Object.assign(this.#stateOf(event.consumer), { freeAt: at, asks: event.kind === 'ask' })
   }
@@ -117,14 +113,12 @@ export class Progress {
     const keys = new Set<string | undefined>()
     for (const item of model.items) {
       const job = this.#jobs.get(item.place) ?? newJob(item)
-      job.isWritten ||= item.failures > item.earlierFailures || item.data !== job.item.data
-      // A client must read a replaced item again before it can lock it.
-      if (item.data !== job.item.data) [job.freeAt, this.#replacedAt] = [Infinity, at]
+      job.isWritten ||= item.isRepeat || item.data !== job.item.data
       job.item = item
       const isBlocked = item.key !== undefined && keys.has(item.key)
       keys.add(item.key)
       const dueAt = Math.max(item.dueAt, model.pausedUntil) - earliestClock
-      if (isBlocked || job.isRunning || model.isPausedUntilResume) job.readyAt = Infinity
+      if (isBlocked || job.isRunning) job.readyAt = Infinity
       else if (job.readyAt > at || dueAt > at) job.readyAt = Math.max(at, dueAt)
       if (job.readyAt >= at) job.passes.clear()
       if (item.holder !== undefined) job.freeAt = Infinity
@@ -133,21 +127,20 @@ export class Progress {
     }
     for (const [place, { isWritten }] of this.#jobs)
       if (isWritten && !jobs.has(place)) this.#failedItemEndedAt = at
-    this.#pausedAt = model.isPausedUntilResume ? Math.min(this.#pausedAt, at) : Infinity
     this.#jobs = jobs
   }
 
   /**
    * @param run `undefined` if the consumer unlocks the item without running it.
-   * @param batch The consumer's runs that start together with it, and whose locks follow.
+   * @param caller The session that has taken it.
    */
-  onLock(item: Item, run: Run | undefined, batch: readonly Run[]): void {
+  onLock(item: Item, run: Run | undefined, caller: number | undefined): void {
     const job = this.#jobs.get(item.place)!
     const others = [...this.#jobs.values()].filter((other) => other !== job)
     const peers = others.filter((other) => other.item.priority === item.priority)
-    if (run !== undefined && this.wasCalm(this.#at)) {
-      this.#checkOrder(job, run.consumer, batch)
-      for (const waiting of peers) this.#checkStarving(waiting, job, run)
+    if (this.wasCalm(this.#at)) {
+      this.#checkOrder(job, caller)
+      if (run !== undefined) for (const waiting of peers) this.#checkStarving(waiting, job, run)
     }
     for (const { passes } of peers)
       for (const [consumer, { locksByKind, periods }] of passes) {
@@ -172,12 +165,8 @@ export class Progress {
     this.#jobs.get(item.place)!.isRunning = false
   }
 
-  onTake(item: Item): void {
+  onTake(): void {
     this.#startedAt = this.#at
-    if (!this.wasCalm(this.#at)) return
-    const pausedMs = this.#at - Math.max(this.#pausedAt, this.#calmAt)
-    ensure(pausedMs <= this.#timing.lagMs, () => `${item.data} was taken in a pause`)
-    this.#checkOrder(this.#jobs.get(item.place)!, undefined, [])
   }
 
   #stateOf(consumer: Consumer): { freeAt: number; asks: boolean; runs: number } {
@@ -190,7 +179,7 @@ export class Progress {
    * True if the consumer's session may leave the job to other sessions, because it may have failed
    * with it.
    */
-  #mayYield({ item, ranIn }: Job, { caller }: Consumer): boolean {
+  #mayYield({ item, ranIn }: Job, caller: number | undefined): boolean {
     const hasRivals = [...this.#consumers.keys()].some((other) => other.caller !== caller)
     return hasRivals && item.isRepeat && [...ranIn].some((consumer) => consumer.caller === caller)
   }
@@ -199,17 +188,15 @@ export class Progress {
     const { lagMs } = this.#timing
     const quietAt = Math.max(this.#startedAt, this.#calmAt)
     if (this.#at - quietAt <= IDLE_MS + lagMs) return
-    // A client can lose one more race, against a replacement.
-    const lostMs = this.#replacedAt > quietAt ? lagMs : 0
     for (const [consumer, { freeAt, asks, runs }] of this.#consumers) {
       if (!asks || runs >= consumer.concurrency) continue
       for (const job of this.#jobs.values()) {
-        const readyAt = this.#mayYield(job, consumer)
+        const readyAt = this.#mayYield(job, consumer.caller)
           ? Math.max(job.readyAt, this.#failedItemEndedAt) + YIELD_MS + this.#timing.clockSkewMs
           : job.readyAt
         const idleMs = this.#at - Math.max(quietAt, freeAt, readyAt)
         ensure(
-          idleMs <= IDLE_MS + lagMs * (job.item.delayedBy ? 2 : 1) + lostMs + consumer.rateMs,
+          idleMs <= IDLE_MS + lagMs + consumer.rateMs,
           () =>
             `progress: ${job.item.data} is ready, but session ${consumer.caller} has idled for ${Math.round(idleMs)} ms`,
         )
@@ -217,9 +204,7 @@ export class Progress {
     }
   }
 
-  #checkOrder(started: Job, consumer: Consumer | undefined, batch: readonly Run[]): void {
-    // An aborted call may still be trying to lock an earlier item.
-    if (this.#at - this.#abortedAt <= this.#timing.lagMs) return
+  #checkOrder(started: Job, caller: number | undefined): void {
     const { priority, data } = started.item
     const jobs = [...this.#jobs.values()].filter(({ item }) => item.delayedBy === undefined)
     const mayStarve = jobs.some(
@@ -227,15 +212,11 @@ export class Progress {
         item.priority === priority && this.#at - passedAt >= STARVING_MS - this.#timing.lagMs,
     )
     for (const job of jobs) {
-      if (compareItems(job.item, started.item) >= 0 || (consumer && this.#mayYield(job, consumer)))
-        continue
-      if (batch.some((run) => run.data === job.item.data)) continue
+      if (compareItems(job.item, started.item) >= 0 || this.#mayYield(job, caller)) continue
       const mayAlternate = mayStarve && (job.isWritten || started.isWritten)
       const waitedMs = this.#at - Math.max(job.freeAt, this.#calmAt)
-      // A job starts a little later after a crash, which its consumer stores first.
       ensure(
         waitedMs <= this.#timing.lagMs ||
-          job.item.deaths > 0 ||
           (mayAlternate && job.item.priority === priority),
         () =>
           `order: ${data} has started before ${job.item.data}, which has been ready for ${Math.round(waitedMs)} ms`,
@@ -255,7 +236,7 @@ export class Progress {
     if (earlier !== undefined && earlier.surplus <= 0) passes.delete(consumer)
     if (!isRepeat && !passes.has(consumer)) return
     if (this.#at - readyAt <= this.#timing.lagMs || item.delayedBy !== undefined) return
-    if (item.holder !== undefined || this.#mayYield(waiting, consumer)) return
+    if (item.holder !== undefined || this.#mayYield(waiting, consumer.caller)) return
     const locksByKind = { firstAttempts: 0, repeats: 0 }
     const own = passes.get(consumer) ?? {
       periods: [],

@@ -15,7 +15,8 @@ import type { Property, Subject, Trial } from '../property/frame.js'
 import { stepClock } from '../support.js'
 import { ChangeReader } from './changes.js'
 import { History, show } from './history.js'
-import { deadLettersIn, heldProblem, historyProblem, strayIn } from './observations.js'
+import { awaitEmpty, canLoad, loadedProblem, strayIn } from './stored-state.js'
+import { heldProblem, historyProblem } from './observations.js'
 import { QUEUE, RecordedQueue } from './recorded-queue.js'
 import { replay } from './replay.js'
 import { scenarioOf } from './scenario.js'
@@ -27,6 +28,8 @@ const EARLIEST_CLOCK = 1_700_000_000_000
 const DRAIN_MS_MAX = 60_000
 /** A session looks for a vacant role so often. */
 const ROLES_MS = 300
+/** The time between two loads of the table. */
+const LOAD_MS = 2000
 
 export const queueProperty: Property<Coordinator> = {
   name: 'queue',
@@ -64,6 +67,7 @@ export const QUEUE_VARIANTS: readonly Property<Coordinator>[] = Object.entries({
 class QueueSubject implements Subject<Coordinator> {
   /** The replay checks the progress of jobs. */
   readonly isUnfair = true
+  readonly counts = { 'loaded tables': 0 }
   readonly #trial: Trial
   readonly #scenario: Scenario
   readonly #history: History
@@ -72,6 +76,7 @@ class QueueSubject implements Subject<Coordinator> {
   readonly #vacant: Set<Role>
   readonly #callers = new Map<Coordinator, number>()
   #lastZxid = 0
+  #loadedAt = 0
 
   constructor(trial: Trial, scenario: Scenario) {
     this.#trial = trial
@@ -92,9 +97,8 @@ class QueueSubject implements Subject<Coordinator> {
       const { zxid, txn } = entry
       if (zxid <= this.#lastZxid) return
       this.#lastZxid = zxid
-      const changes = this.#changes.read(txn)
-      const commit = { zxid, time: txn.time, session: txn.origin?.session, changes }
-      if (changes.length > 0) this.#history.add({ kind: 'commit', commit })
+      const commit = this.#changes.read(zxid, txn)
+      if (commit !== undefined) this.#history.add({ kind: 'commit', commit })
     }
   }
 
@@ -115,7 +119,7 @@ class QueueSubject implements Subject<Coordinator> {
 
   async use(user: User<Coordinator>): Promise<void> {
     const { session, dice } = user
-    if (user.isClient) {
+    if (user.isClient && !this.#callers.has(session)) {
       const wall = EARLIEST_CLOCK + Math.floor(user.now) + this.#drawSkewMs()
       stepClock(session, wall - session.clock.wall())
     }
@@ -129,6 +133,7 @@ class QueueSubject implements Subject<Coordinator> {
           const ended = role(queue).catch((error: unknown) => this.#onError(queue, error))
           playing.push(ended.then(() => this.#vacant.add(role)))
         }
+        if (user.now >= this.#loadedAt + LOAD_MS) this.#compareLoaded(session)
         await user.sleep(ROLES_MS * (0.5 + dice.next()))
       }
     } finally {
@@ -137,13 +142,21 @@ class QueueSubject implements Subject<Coordinator> {
     }
   }
 
+  #compareLoaded(session: Coordinator): void {
+    if (!canLoad(session, this.#changes)) return
+    const problem = loadedProblem(session, QUEUE, this.#changes.table)
+    if (problem !== undefined) this.#trial.fail(problem)
+    this.#loadedAt = this.#trial.now()
+    this.counts['loaded tables'] += 1
+  }
+
   violation(): string | undefined {
     return heldProblem(this.#workload.given, this.#history)
   }
 
   onBackup(): undefined {
     const changes = this.#changes.endSessions()
-    const commit = { zxid: this.#lastZxid, time: 0, session: undefined, changes }
+    const commit = { zxid: this.#lastZxid, session: undefined, changes }
     this.#history.add({ kind: 'commit', commit })
   }
 
@@ -158,7 +171,9 @@ class QueueSubject implements Subject<Coordinator> {
     const { now, dice } = this.#trial
     const world = Object.defineProperty({ now: 0, advance }, 'now', { get: now })
     const queue = this.#open(new User(world, 0, sessions.at(-1)!, dice, () => false))
-    const consumer = { caller: queue.caller, concurrency: 8, usesConsume: false, rateMs: 0 }
+    const { caller } = queue
+    const consumer = { caller, concurrency: 8, usesConsume: false, rateMs: 0, isDraining: true }
+    for (const session of sessions) this.#compareLoaded(session)
     let isEmpty = false
     await queue.call('resume')
     const draining = this.#workload.ask(
@@ -181,12 +196,15 @@ class QueueSubject implements Subject<Coordinator> {
       if (delayed > 0) await clearSuspects(queue)
     }
     await draining
-    await queue.list('dead')
+    const letters = (await queue.list('dead'))!.map(({ data }) => data)
+    await queue.changeAll('dead', (data) => letters.includes(data))
+    await queue.changeAll('completed', undefined)
     queue.close()
+    await awaitEmpty(sessions.at(-1)!, QUEUE, advance)
   }
 
   leftover(session: Parameters<Subject['leftover']>[0]): string | undefined {
-    return strayIn(session) ?? historyProblem(this.#history, this.#scenario, deadLettersIn(session))
+    return strayIn(session, QUEUE) ?? historyProblem(this.#history, this.#scenario)
   }
 
   explain(): string | undefined {

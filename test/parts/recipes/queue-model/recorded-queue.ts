@@ -6,7 +6,6 @@ import type { CompletedItem, DeadLetter, ListedItem } from '../../../../lib/reci
 import type { User } from '../property/frame.js'
 import type { Call, History, Listed, Request } from './history.js'
 import type { AnyState, Outcome, PutOptions } from './model.js'
-import { PersistentQueue } from '../queue/item-kinds.js'
 
 export const QUEUE = '/model/jobs'
 /** The reason of an abort by the test. */
@@ -18,14 +17,12 @@ export class RecordedQueue {
   readonly user: User<Coordinator>
   readonly caller: number
   readonly queue: Queue<Coordinator>
-  readonly #temporary: Queue<Coordinator>
   readonly #history: History
 
   constructor(user: User<Coordinator>, caller: number, history: History) {
     this.user = user
     this.caller = caller
-    this.queue = new PersistentQueue(user.session, QUEUE)
-    this.#temporary = new Queue(user.session, QUEUE)
+    this.queue = new Queue(user.session, QUEUE)
     this.#history = history
     this.recordSession()
   }
@@ -37,10 +34,10 @@ export class RecordedQueue {
   }
 
   put(data: string, options: PutOptions, timeout?: number): Promise<unknown> {
-    const { isTemporary, id, delay, ...rest } = options
+    const { id, delay, ...rest } = options
     const others = delay === undefined ? rest : { ...rest, delay }
-    const queue = isTemporary === true ? this.#temporary : this.queue
-    const put = (): Promise<unknown> => queue.put(data, { ...others, id, timeout })
+    const put = (): Promise<unknown> =>
+      this.queue.put(data, { ...others, id, timeout }).catch(asConflict)
     return this.#record({ name: 'put', data, options }, put)
   }
 
@@ -72,7 +69,7 @@ export class RecordedQueue {
     })
   }
 
-  list(state: AnyState): Promise<unknown> {
+  list(state: AnyState): Promise<Listed[] | undefined> {
     return this.#record({ name: 'list', state }, async () => {
       const all: Listed[] = []
       for await (const item of this.queue.withResults().list(state)) all.push(listed(item))
@@ -123,7 +120,6 @@ export class RecordedQueue {
 
   close(): void {
     this.queue.close()
-    this.#temporary.close()
   }
 
   /** Resolves with `undefined` after a timeout or an abort. */
@@ -139,8 +135,7 @@ export class RecordedQueue {
       Object.assign(call, { outcome: 'resolved', result, endedAt: user.now })
       return result
     } catch (error) {
-      if (error === ENOUGH || isTimeout(error) || isRefusedReplacement(error))
-        call.outcome = 'withdrawn'
+      if (error === ENOUGH || isTimeout(error)) call.outcome = 'withdrawn'
       else if (!isTimeout((error as Error).cause)) throw error
       return undefined
     } finally {
@@ -150,9 +145,10 @@ export class RecordedQueue {
   }
 }
 
-/** Such a call must have no effect, like one that was withdrawn. */
-function isRefusedReplacement(error: unknown): boolean {
-  return error instanceof TypeError && error.message.startsWith("option 'replace' cannot change")
+function asConflict(error: unknown): 'conflict' {
+  if (error instanceof TypeError && error.message.includes("'replace' cannot change"))
+    return 'conflict'
+  throw error
 }
 
 function isTimeout(error: unknown): boolean {

@@ -1,41 +1,27 @@
 /**
  * Replays the history of a run in the model, and throws at the first difference.
  *
- * No search for a linearization is needed, because the committed txns give the order. For each
- * change, the replay finds the call or the job that has asked for it, takes that step in the model
- * with the program's arguments, and compares the outcome with what was stored. A change that nobody
- * has asked for is a violation. A call that has changed nothing must have its result in one of the
- * states between its beginning and its end (results.ts).
+ * No search for a linearization is needed, because the committed batches give the order. For each
+ * command, the replay finds the call or the job that has asked for it, and takes that step in the
+ * model with the program's arguments. After each batch, the model must have the jobs of the real
+ * table. A change that nobody has asked for is a violation. A call that reads must have its result
+ * in one of the states between its beginning and its end (results.ts).
  */
-import { UNKNOWN_NUMBER } from '../../../../lib/app/api/names.js'
-import type { Change, Stored } from './changes.js'
+import type { Change, Commit, Jobs, Row } from './changes.js'
 import { Violation, describeCall, ensure, show } from './history.js'
-import type { Call, Commit, Event, History, Put, Run } from './history.js'
+import type { Call, Event, History, Run } from './history.js'
 import { QueueModel } from './model.js'
 import type { Item, RetryOptions } from './model.js'
 import { Outcomes } from './outcomes.js'
 import { Progress } from './progress.js'
 import type { Timing } from './progress.js'
-import { checkResult, isWithoutEffect, statesOf, versionsIn } from './results.js'
+import { checkResult, statesOf, versionsIn } from './results.js'
 import type { Span } from './results.js'
 
 type ChangeOf<Kind> = Change & { readonly kind: Kind }
 
-/** What the replay knows of a call that has begun. */
-interface Trace {
-  /** The index of the model's state at its beginning. */
-  readonly first: number
-  /** The session's previous call for the same id. */
-  readonly previous: Call | undefined
-  /** True if an earlier call with its id or its key was in progress at its beginning. */
-  readonly mayWait: boolean
-  /** The index of the state in which it has taken effect. */
-  point?: number
-  /** True if the change at that point may have another cause. */
-  isGuessed?: boolean
-  /** The items that it has changed. */
-  readonly changed: Item[]
-}
+/** The calls that write one command each. Those of a session keep their order. */
+const WRITES = new Set<Call['name']>(['put', 'cancel', 'runNow', 'pause', 'resume'])
 
 /** @returns The first violation in words. */
 export function replay(
@@ -55,34 +41,27 @@ export function replay(
   return undefined
 }
 
-function idOf(call: Call): string | undefined {
-  if (call.name === 'put') return call.options.id
-  return call.name === 'cancel' || call.name === 'runNow' ? call.id : undefined
-}
-
-function isReplacement(call: Call): call is Put {
-  return call.name === 'put' && call.options.replace === true
-}
-
 class Replay {
   readonly #callers: ReadonlyMap<number, number>
   readonly #timing: Timing
   readonly #progress: Progress
   readonly #outcomes: Outcomes
-  #model: QueueModel
-  /** Every state that the model has had. */
+  readonly #model: QueueModel
+  /** The state after each commit. */
   readonly #models: QueueModel[]
-  readonly #traces = new Map<Call, Trace>()
-  /** The calls that are in progress, or whose outcome is unknown. */
+  /** For each call: the index of the state at its beginning, and the items that it has changed. */
+  readonly #traces = new Map<Call, { readonly first: number; readonly changed: Item[] }>()
+  /** The calls that are in progress or have an unknown outcome, and may still write. */
   readonly #open = new Set<Call>()
-  /** The puts that have added an item, in that order. */
-  readonly #added: Put[] = []
-  /** The runs whose lock has not come yet, and those that hold an item, by its number. */
-  readonly #coming: Run[]
+  /** The number of each caller's last put that was stored. */
+  readonly #lastPuts = new Map<number, number>()
+  /** The run that follows each take. A job may also be released without a run. */
+  readonly #runs = new Map<Change, Run>()
+  readonly #started = new Set<Run>()
+  /** The run of each item's last take, by the item's number. */
   readonly #running = new Map<number, Run>()
-  /** For each run: the index of the state after its lock, and its item before. */
-  readonly #locks = new Map<Run, { readonly first: number; readonly item: Item }>()
-  #lastToken = 0
+  /** The sender of the present commit; `undefined` if the program has not seen its session. */
+  #caller: number | undefined
   #at = 0
 
   constructor(history: History, options: RetryOptions, timing: Timing) {
@@ -92,501 +71,305 @@ class Replay {
     this.#model = new QueueModel(options)
     this.#models = [this.#model.copy()]
     this.#outcomes = new Outcomes(timing, this.#model)
-    this.#coming = history.events.flatMap((event) => (event.kind === 'start' ? event.run : []))
+    const takes = new Map<string, Change>()
+    for (const event of history.events) {
+      for (const change of event.kind === 'commit' ? event.commit.changes : [])
+        if (change.kind === 'take') takes.set(change.data, change)
+      if (event.kind === 'start') this.#runs.set(takes.get(event.run.data)!, event.run)
+    }
   }
 
   step(event: Event, at: number): void {
     this.#at = at
     this.#progress.onEvent(event, at)
     this.#outcomes.onEvent(event, at)
-    if (event.kind === 'call') this.#begin(event.call)
-    else if (event.kind === 'return') this.#return(event.call)
-    else if (event.kind === 'start') this.#start(event.run)
-    else if (event.kind === 'commit')
-      for (const change of event.commit.changes) {
-        this.#apply(change, event.commit)
-        const state = this.#keepState()
-        this.#progress.onChange(state.withCancelled())
-        this.#outcomes.onChange(state)
-      }
-  }
-
-  #keepState(): QueueModel {
-    this.#models.push(this.#model.copy())
-    return this.#models.at(-1)!
+    if (event.kind === 'call') {
+      this.#traces.set(event.call, { first: this.#models.length - 1, changed: [] })
+      this.#open.add(event.call)
+    } else if (event.kind === 'return') this.#return(event.call)
+    else if (event.kind === 'commit') this.#commit(event.commit)
+    else if (event.kind === 'start')
+      ensure(this.#started.has(event.run), () => `${event.run.data} has started without a take`)
   }
 
   // The calls.
 
-  #begin(call: Call): void {
-    const [id, key] = [idOf(call), call.name === 'put' ? call.options.key : undefined]
-    const own = [...this.#open].filter(({ caller }) => caller === call.caller)
-    const previous = own.findLast((other) => id !== undefined && idOf(other) === id)
-    const hasKey = (other: Call): boolean => other.name === 'put' && other.options.key === key
-    const mayWait = previous !== undefined || (key !== undefined && own.some(hasKey))
-    this.#traces.set(call, { first: this.#models.length - 1, previous, mayWait, changed: [] })
-    this.#open.add(call)
-  }
-
   #return(call: Call): void {
-    if (call.outcome !== 'unknown') this.#open.delete(call)
+    const isUnwritten = call.outcome !== 'unknown' && this.#open.delete(call)
     if (call.outcome !== 'resolved') return
-    const { changed } = this.#traceOf(call)
-    const isCounted = call.name === 'clear' || call.name === 'retryAll'
+    const { changed } = this.#traces.get(call)!
     const isOnLetter = call.name === 'retry' || call.name === 'delete'
-    if (idOf(call) !== undefined || call.name === 'put') return void this.#pointOf(call)
-    if (isCounted || call.name === 'take' || (isOnLetter && call.result === undefined)) {
-      // `#bulkChange` sets the upper bound of a count.
-      ensure(
-        isCounted ? changed.length >= Number(call.result) : changed.length === 1,
-        () => `result: ${describeCall(call)} gave ${show(call.result)} after ${show(changed)}`,
-      )
-      if (!isCounted) return
-    }
-    checkResult(call, { ...this.#spanOf(call), ownProgress: this.#outcomes.ownProgressOf(call) })
-  }
-
-  #traceOf(call: Call): Trace {
-    return this.#traces.get(call)!
+    let count = Number(call.name === 'take' || (isOnLetter && call.result === undefined))
+    if (call.name === 'clear' || call.name === 'retryAll') count = Number(call.result)
+    ensure(
+      WRITES.has(call.name) ? !isUnwritten : changed.length === count,
+      () => `result: ${describeCall(call)} gave ${show(call.result)} after ${show(changed)}`,
+    )
+    checkResult(call, this.#spanOf(call))
   }
 
   #spanOf(call: Call): Span {
     const { earliestClock, clockSkewMs } = this.#timing
     const latest = earliestClock + clockSkewMs + Math.min(call.endedAt, this.#at)
-    const models = this.#models.slice(this.#traceOf(call).first)
+    const models = this.#models.slice(this.#traces.get(call)!.first)
     return { models, times: [earliestClock + Math.floor(call.beganAt), Math.ceil(latest)] }
   }
 
-  /**
-   * Returns the index of the state in which the call has taken effect. One that has changed nothing
-   * gets the earliest state that explains its result, and that does not come before the session's
-   * previous call for its id.
-   */
-  #pointOf(call: Call | undefined): number {
-    if (call === undefined) return 0
-    const trace = this.#traceOf(call)
-    if (trace.point !== undefined) return trace.point
-    const least = Math.max(this.#pointOf(trace.previous), trace.first)
-    if (call.outcome !== 'resolved') return least
-    const span = this.#spanOf(call)
-    const at = this.#models.slice(least).findIndex((model) => isWithoutEffect(call, model, span))
-    ensure(at >= 0, () => {
-      const states = new Set(span.models.map((model) => show(model.withId(idOf(call)))))
-      return `result: ${describeCall(call)} gave ${show(call.result)}, but has had no effect in its turn; the model had ${[...states].join(', ')}`
-    })
-    return (trace.point = least + at)
-  }
-
-  /**
-   * Returns the open call of the txn's session that may have made a change. A call with a known
-   * outcome is preferred.
-   */
-  #callFor({ session = 0 }: Commit, fits: (call: Call) => boolean): Call | undefined {
-    const caller = this.#callers.get(session)
-    const calls = [...this.#open].filter((call) => call.caller === (caller ?? call.caller))
+  /** Returns the open call that may have sent a command. One with a known outcome is preferred. */
+  #callFor(fits: (call: Call) => boolean): Call | undefined {
+    const calls = [...this.#open].filter(({ caller }) => caller === (this.#caller ?? caller))
     return (
       calls.find((call) => call.outcome === 'resolved' && fits(call)) ??
       calls.findLast((call) => call.outcome === 'unknown' && fits(call))
     )
   }
 
-  /** Returns the `cancel` or `runNow` that has changed the item, and lets it take effect. */
-  #changeById(name: 'cancel' | 'runNow', item: Item, commit: Commit): Call | undefined {
-    const call = this.#callFor(commit, (one) => {
-      const { point, isGuessed } = this.#traceOf(one)
-      const isUnused = point === undefined || isGuessed === true
-      if (one.name === 'cancel' && item.holder !== undefined && !one.running) return false
-      return one.name === name && one.id === item.id && one.result !== false && isUnused
-    })
-    if (call !== undefined) this.#takeEffect(call)
+  /** Like `#callFor`, for one of `WRITES`. It must be the next of its session. */
+  #writeFor(fits: (call: Call) => boolean): Call | undefined {
+    const isNext = ({ caller, number }: Call): boolean =>
+      ![...this.#open].some(
+        (one) =>
+          one.caller === caller &&
+          one.number < number &&
+          one.outcome === 'resolved' &&
+          WRITES.has(one.name),
+      )
+    const call = this.#callFor((one) => fits(one) && isNext(one))
+    this.#open.delete(call!)
     return call
   }
 
-  #takeEffect(call: Call): void {
-    const trace = this.#traceOf(call)
-    this.#pointOf(trace.previous)
-    trace.point = this.#models.length
-  }
+  // The commands.
 
-  // The committed changes.
-
-  #apply(change: Change, commit: Commit): void {
+  #commit({ session = 0, zxid, changes, batch }: Commit): void {
     const model = this.#model
-    if (change.kind === 'registrations') return void (model.isRetryDelayKnown = change.count > 0)
-    if (change.kind === 'pause') return this.#pause(change.duration, commit)
-    if (change.kind === 'end pause') return this.#endPause(change.isTimed, commit)
-    if (change.kind === 'write') return this.#write(change, commit)
-    const isLetter = change.kind === 'revive' || change.kind === 'remove letter'
-    const item = subjectsOf(change, model).find((one) => one.data === change.data)
-    ensure(item, () => `${change.kind} of ${change.data}, which the model does not have`)
-    if (change.kind === 'lock') return this.#lock(item, change.path, commit)
-    if (change.kind === 'end retry delay') return this.#runNow(item, commit)
-    if (change.kind === 'notice crash') return this.#backOff(item, change.dueAt, commit)
-    if (change.kind === 'progress')
-      return this.#outcomes.report(item, this.#running.get(item.number), change.value)
-    if (change.kind === 'end progress')
-      return this.#outcomes.endProgress(item, this.#running.get(item.number), change.value)
-    if (change.kind === 'cancel running') return this.#cancelRunning(item, commit)
-    if (change.kind === 'release') return this.#release(item, change.part)
-    if (change.kind === 'remove completed') return this.#removeCompleted(item, commit)
-    if (isLetter) return this.#changeLetter(change, item, commit)
-    if (item.holder !== undefined) return this.#endLock(change, item, commit)
-    if (change.kind === 'remove' && change.kept)
-      return this.#outcomes.complete(item, undefined, change.kept, commit)
-    if (change.kind === 'remove') return this.#remove(item, commit)
-    ensure(change.kind === 'move', () => `${change.kind} of ${item.data}, which has no lock`)
-    this.#promote(item, change.stored, commit)
-  }
-
-  #write({ data, stored }: ChangeOf<'write'>, commit: Commit): void {
-    const call = [...this.#open].find((one): one is Put => one.name === 'put' && one.data === data)
-    // If the outcome of a merged replacement is unknown, its data is sent again for the earlier
-    // ones.
-    const isMerged = (one: Call): boolean =>
-      one.caller === call?.caller &&
-      isReplacement(one) &&
-      idOf(one) === idOf(call) &&
-      one.number < call.number
-    const mayRepeat = call?.outcome === 'unknown' && [...this.#open].some(isMerged)
-    ensure(
-      call &&
-        call.outcome !== 'withdrawn' &&
-        (this.#traceOf(call).point === undefined || mayRepeat),
-      () => `${data} was stored twice, or although its put had ended`,
-    )
-    // Replacements that wait may be merged. It is not known whether those with an unknown outcome
-    // were.
-    let merged: Put[][] = [[call]]
-    let { previous } = this.#traceOf(call)
-    for (; previous && isReplacement(call); previous = this.#traceOf(previous).previous) {
-      if (previous.outcome === 'withdrawn') continue
-      if (!isReplacement(previous) || this.#traceOf(previous).point !== undefined) break
-      const longer = merged.map((puts) => [previous as Put, ...puts])
-      merged = previous.outcome === 'resolved' ? longer : [...merged.slice(0, 32), ...longer]
+    this.#caller = this.#callers.get(session)
+    if (batch !== undefined) model.setClock(batch.time)
+    this.#progress.onChange(model.withCancelled())
+    for (const change of changes) {
+      this.#apply(change, zxid)
+      this.#progress.onChange(model.withCancelled())
     }
-    const problems = merged.map((puts) => this.#put(this.#model.copy(), puts, stored, commit))
-    const puts = merged[problems.indexOf(undefined)]
-    ensure(puts, () => `${describeCall(call)} ${problems[0]}`)
-    if (this.#model.withId(call.options.id) === undefined) this.#checkOrder(puts[0]!)
-    for (const put of puts) this.#takeEffect(put)
-    this.#put(this.#model, puts, stored, commit)
-    if (call.outcome === 'unknown' || stored === undefined) return
-    // A client that has lost an answer may not find out the sequence number.
-    const paths = [stored.path, stored.path.replace(/\d{10}$/, UNKNOWN_NUMBER)]
+    if (batch !== undefined) compareJobs(batch.jobs, model)
+    this.#models.push(model.copy())
+    this.#outcomes.onChange(this.#models.at(-1)!)
+  }
+
+  #apply(change: Change, zxid: number): void {
+    const model = this.#model
+    switch (change.kind) {
+      case 'put':
+        return this.#put(change)
+      case 'cancel':
+      case 'runNow':
+        return this.#changeById(change)
+      case 'pause':
+      case 'resume': {
+        const duration = change.kind === 'pause' ? change.duration : undefined
+        const fits = (one: Call): boolean =>
+          one.name === change.kind && (one.name !== 'pause' || one.duration === duration)
+        ensure(this.#writeFor(fits), () => `nobody's next call is ${show(change)}`)
+        return change.kind === 'pause' ? model.pause(duration) : model.resume()
+      }
+      case 'leave':
+      case 'death':
+        for (const item of [...model.items, ...model.cancelled]) {
+          if (item.holder?.owner !== change.owner) continue
+          this.#onUnlock(item)
+          if (change.kind === 'leave') model.unlock(item)
+          else model.orphan(item)
+        }
+        return undefined
+      case 'trim':
+        return this.#outcomes.trim(this.#caller)
+      case 'take':
+        return this.#take(change, zxid)
+      case 'hasten':
+        return this.#hasten(this.#itemOf(change))
+      case 'remove':
+      case 'retry':
+        return this.#manage(change.kind, this.#itemOf(change))
+      default:
+        return this.#changeRun(change)
+    }
+  }
+
+  #itemOf({ kind, data }: { kind: string; data: string }): Item {
+    const { items, deadLetters, completed } = this.#model
+    const item = [...items, ...deadLetters, ...completed].find((one) => one.data === data)
+    ensure(item, () => `${kind} of ${data}, which the model does not have`)
+    return item
+  }
+
+  #put({ data, result }: ChangeOf<'put'>): void {
+    const call = this.#writeFor((one) => one.name === 'put' && one.data === data)
     ensure(
-      paths.includes(call.result as string),
-      () => `result: ${describeCall(call)} gave ${show(call.result)} for ${stored.path}`,
+      call?.name === 'put' && call.number > (this.#lastPuts.get(call.caller) ?? -1),
+      () => `${data} was stored twice, out of its session's order, or although it was withdrawn`,
+    )
+    this.#lastPuts.set(call.caller, call.number)
+    const wanted = this.#model.put(data, call.options)
+    const given = call.outcome === 'resolved' ? (call.result ?? 0) : result
+    ensure(
+      wanted === (given === 'conflict' ? given : Boolean(given)),
+      () => `result: ${describeCall(call)} gave ${show(given)}, but the model gives ${wanted}`,
     )
   }
 
-  /** @returns The difference between the model and what was stored. */
-  #put(model: QueueModel, puts: Put[], stored: Stored | undefined, { time }: Commit) {
-    const before = model.withId(puts[0]!.options.id)
-    let item = puts.map(({ data, options }) => model.put(time, data, options)).at(-1)
-    if (item === undefined) return 'has written, although its id is in the queue'
-    if (stored === undefined)
-      return before && !before.delayedBy ? undefined : `has written in place of ${show(before)}`
-    if (before?.delayedBy === 'put' && puts.every(({ options }) => options.delay === undefined)) {
-      // The process computes the rest of the delay by its own clock, before it sends the write.
-      const errorMs = stored.delayMs - Math.max(before.dueAt - time, 0)
-      const skewMs = this.#timing.clockSkewMs + 1
-      if (errorMs >= -skewMs && errorMs <= skewMs + this.#at - puts[0]!.beganAt)
-        item = model.correctDelay(time, item, stored.delayMs)
-    }
-    return differenceOf(item, stored, time)
-  }
-
-  /**
-   * A put may be passed by later puts of its session only if it may have to wait, and never by one
-   * with its key.
-   */
-  #checkOrder(put: Put): void {
-    const { id, key } = put.options
-    const mayWait =
-      this.#traceOf(put).mayWait ||
-      (isReplacement(put) && this.#spanOf(put).models.some((model) => model.withId(id)))
-    for (const later of this.#added) {
-      if (later.caller !== put.caller || later.number < put.number) continue
-      const sharesKey = key !== undefined && later.options.key === key
-      const sharesId = id !== undefined && later.options.id === id
-      ensure(
-        mayWait && !sharesKey && !sharesId,
-        () =>
-          `order of ${sharesKey ? 'a key' : 'puts'}: ${describeCall(later)} has passed ${describeCall(put)}`,
-      )
-    }
-    this.#added.push(put)
-  }
-
-  #promote(item: Item, stored: Stored, commit: Commit): void {
-    ensure(item.delayedBy, () => `${item.data} has lost its place, although it had no delay`)
-    const isDue = commit.time >= item.dueAt
-    const isNext = this.#nextCallFor(item, commit)?.name === 'runNow'
-    const call = isNext || !isDue ? this.#changeById('runNow', item, commit) : undefined
-    // An item that is due may also have been promoted by itself, and the call may end a later
-    // delay.
-    if (call !== undefined) this.#traceOf(call).isGuessed = isDue
-    ensure(
-      call !== undefined || isDue,
-      () => `due time: ${item.data} has lined up ${item.dueAt - commit.time} ms early`,
+  #changeById({ kind, id, result }: ChangeOf<'cancel' | 'runNow'>): void {
+    const model = this.#model
+    const item = model.withId(id)
+    const stepOf = (call: Call, on: QueueModel): boolean =>
+      call.name === 'cancel' ? on.cancel(id, call.running) : on.runNow(id)
+    const call = this.#writeFor(
+      (one) =>
+        one.name === kind &&
+        one.id === id &&
+        (one.result ?? result) === result &&
+        stepOf(one, model.copy()) === result,
     )
-    ensureStored(this.#model.endDelay(item), stored, commit)
+    // After it has logged the crash of the job's owner, `cancel` tries again.
+    if (call === undefined && kind === 'cancel' && result === false) return
+    ensure(call, () => `no next call explains that ${kind} gave ${show(result)} for ${show(item)}`)
+    stepOf(call, model)
+    if (kind === 'cancel' && result === true && item!.holder)
+      this.#outcomes.onCancel(this.#running.get(item!.number))
   }
 
-  #runNow(item: Item, commit: Commit): void {
-    // Before it counts a failure, a holder stores the retry delay, which may be 0.
-    const isFailing = item.holder === commit.session && this.#running.get(item.number)?.ending
-    if (isFailing === 'fail') return
-    // A `runNow` may learn only from its write that the retry was due.
-    const first = this.#callFor(commit, (one) => one.name === 'runNow' && one.id === item.id)
-    if (commit.time >= item.dueAt && first !== undefined && first.result !== true)
-      return void this.#model.endDelay(item)
-    const call = this.#changeById('runNow', item, commit)
-    ensure(call, () => `due time: the retry delay of ${item.data} has ended without runNow`)
-    const { models, times } = this.#spanOf(call)
+  /** Only the consumer that drains the queue has another `retryDelay`, which is 0. */
+  #hasten(item: Item): void {
     ensure(
-      models.some((model) => model.copy().runNow(times[0], item.id!)),
-      () => `result: ${describeCall(call)} gave true, but the item had no delay: ${show(item)}`,
+      item.awaitsRetry && this.#outcomes.isDraining,
+      () => `due time: the backoff of ${item.data} was shortened`,
     )
     this.#model.endDelay(item)
   }
 
-  #backOff(item: Item, dueAt: number, { time }: Commit): void {
-    if (dueAt <= time + this.#timing.clockSkewMs) return
-    ensure(item.deaths >= 2, () => `${item.data} backs off after ${item.deaths} crashes`)
-    this.#model.backOff(item, dueAt)
-  }
-
-  /** The removal of an item that has no lock. */
-  #remove(item: Item, commit: Commit): void {
-    const take = this.#callFor(commit, (call) => {
-      const isUnused = this.#traceOf(call).changed.length === 0
-      return call.name === 'take' && (call.result ?? item.data) === item.data && isUnused
-    })
-    const isCancelling = this.#nextCallFor(item, commit)?.name === 'cancel'
-    if (take?.outcome === 'resolved') {
-      const blocker = this.#model.blockerOf(item)
-      ensure(!blocker, () => `order of a key: ${item.data} was taken before ${blocker?.data}`)
-      ensure(!item.delayedBy, () => `due time: ${item.data} was taken during its delay`)
-      this.#progress.onTake(item)
-      this.#traceOf(take).changed.push(item)
-    } else if (!isCancelling && this.#bulkChange('clear', item, commit))
-      return this.#model.remove(item)
-    else if (this.#changeById('cancel', item, commit)) return void this.#model.cancel(item.id!)
-    else if (take !== undefined) this.#traceOf(take).changed.push(item)
-    else {
-      ensure(this.#hasSucceeded(item), () => `${item.data} is lost: nobody has asked to remove it`)
-      return this.#outcomes.complete(item, undefined, undefined, commit)
-    }
-    this.#model.remove(item)
-  }
-
-  #cancelRunning(item: Item, commit: Commit): void {
-    const call = this.#changeById('cancel', item, commit)
-    ensure(call, () => `${item.data} is lost: nobody has asked to cancel it while it runs`)
-    this.#outcomes.cancel(item, this.#running.get(item.number))
-  }
-
-  #release(item: Item, part: 'holder' | 'key'): void {
-    const run = this.#running.get(item.number)
-    if (part === 'holder') this.#progress.onUnlock(item, run)
-    this.#outcomes.release(item, run, part)
-  }
-
-  #removeCompleted(job: Item, commit: Commit): void {
-    const reason = this.#outcomes.reasonToKeep(job, this.#callers.get(commit.session!), commit.time)
-    // The removal of a later job with the id deletes this one first.
-    const isRemoving = (call: Call): boolean =>
-      call.name === 'cancel'
-        ? call.id === job.id
-        : call.name === 'clear' && call.state !== 'completed'
-    const isSuperseded = this.#model.withId(job.id) && this.#callFor(commit, isRemoving)
-    ensure(
-      this.#bulkChange('clear', job, commit) || reason === undefined || isSuperseded,
-      () => `retention: ${job.data} was deleted, but ${reason}`,
-    )
-    this.#model.remove(job)
-  }
-
-  /** Returns the session's oldest call for the item's id that is still going to write. */
-  #nextCallFor({ id }: Item, commit: Commit): Call | undefined {
-    return this.#callFor(commit, (one) => {
-      const isPending = Boolean(one.result) && this.#traceOf(one).point === undefined
-      return id !== undefined && idOf(one) === id && isPending
-    })
-  }
-
-  /** True if a `clear` or `retryAll` covers the item. */
-  #bulkChange(name: 'clear' | 'retryAll', item: Item, commit: Commit): boolean {
-    const call = this.#callFor(commit, (one) => {
-      if (one.name !== name || one.filter?.(item.data) === false) return false
+  /** A step of `clear` or `retryAll`, or a method of a dead letter. */
+  #manage(kind: 'remove' | 'retry', item: Item): void {
+    const [name, bulkName] = kind === 'retry' ? ['retry', 'retryAll'] : ['delete', 'clear']
+    const changedBy = (call: Call): Item[] => this.#traces.get(call)!.changed
+    const call = this.#callFor((one) => {
+      if (one.name === name && 'data' in one)
+        return one.data === item.data && one.result === undefined && changedBy(one).length === 0
+      if (one.name !== bulkName || !('filter' in one) || one.filter?.(item.data) === false)
+        return false
       const span = this.#spanOf(one)
       const versions = versionsIn(span).filter(({ data }) => data === item.data)
       const hasState = versions.some((version) => statesOf(version, span).has(one.state))
-      // The deletions by a worker of the same session look like those of the call.
-      const mayExceed = one.state === 'completed' && this.#outcomes.hasRetention(one.caller)
-      return hasState && (mayExceed || this.#traceOf(one).changed.length !== one.result)
+      return hasState && changedBy(one).length !== one.result
     })
-    if (call === undefined) return false
-    const { changed } = this.#traceOf(call)
-    if (name === 'retryAll') {
-      const order = versionsIn(this.#spanOf(call))
-      const younger = changed.find((other) => order.indexOf(other) > order.indexOf(item))
-      ensure(
-        !younger,
-        () => `${describeCall(call)} has retried ${younger?.data} before ${item.data}`,
-      )
+    ensure(call, () => `${kind} of ${item.data}, which nobody has asked for`)
+    const last = changedBy(call).at(-1)
+    changedBy(call).push(item)
+    if (kind === 'remove') {
+      ensure(!item.holder, () => `${item.data} was removed while it runs`)
+      return this.#model.discard(item)
     }
-    changed.push(item)
-    return true
-  }
-
-  #changeLetter(change: Change, letter: Item, commit: Commit): void {
-    const [name, bulkName] = change.kind === 'revive' ? ['retry', 'retryAll'] : ['delete', 'clear']
-    const call = this.#callFor(commit, (one) => {
-      const isUnused = one.result === undefined && this.#traceOf(one).changed.length === 0
-      return one.name === name && 'data' in one && one.data === letter.data && isUnused
-    })
-    if (call !== undefined) this.#traceOf(call).changed.push(letter)
+    const order = versionsIn(this.#spanOf(call))
     ensure(
-      call ?? this.#bulkChange(bulkName as 'clear' | 'retryAll', letter, commit),
-      () => `${change.kind} of ${letter.data}, which nobody has asked for`,
+      order.indexOf(last!) < order.indexOf(item),
+      () => `${describeCall(call)} has retried ${last?.data} before ${item.data}`,
     )
-    if (change.kind !== 'revive') return this.#model.remove(letter)
-    const item = this.#model.retry(commit.time, letter)
-    ensure(item, () => `${letter.data} was revived, although its id is in the queue`)
-    ensureStored(item, change.stored, commit)
-  }
-
-  #pause(duration: number | undefined, commit: Commit): void {
-    const call = this.#callFor(commit, (one) => one.name === 'pause' && one.duration === duration)
-    ensure(call, () => `nobody has asked for a pause of ${duration} ms`)
-    this.#model.pause(commit.time, duration)
-    const lostMs = this.#model.pausedUntil - (commit.time + (duration ?? Infinity))
-    // The next leader's clock may be behind.
-    ensure(lostMs <= this.#timing.clockSkewMs, () => `a pause was shortened by ${lostMs} ms`)
-    if (lostMs > 0) this.#model.pausedUntil -= lostMs
-  }
-
-  #endPause(isTimed: boolean, commit: Commit): void {
-    const isOver = isTimed && commit.time + this.#timing.clockSkewMs >= this.#model.pausedUntil
-    const call = this.#callFor(commit, ({ name }) => name === 'resume')
-    ensure(isOver || call, () => 'a pause has ended early, and without resume')
-    this.#model.endPause(isTimed ? 'timed' : 'until resume')
+    ensure(this.#model.retry(item), () => `${item.data} was retried, although its id is in use`)
   }
 
   // The runs.
 
-  #lock(item: Item, path: string, { zxid, session, time }: Commit): void {
-    const at = this.#coming.findIndex((run) => run.path === path && run.lockZxid <= zxid)
-    const [run] = at < 0 ? [] : this.#coming.splice(at, 1)
-    // The locks of one batch may be committed in any order.
-    const batch = this.#coming.filter(
-      ({ consumer, startedAt }) =>
-        consumer === run?.consumer && consumer.concurrency > 1 && startedAt <= run.startedAt + 50,
-    )
-    this.#progress.onLock(item, run, batch)
-    this.#model.lock(item, session!)
-    if (run === undefined) return
-    // The token of any other ephemeral is its czxid, so a token must not exceed that of its lock.
-    const [last, { token }] = [this.#lastToken, run]
-    ensure(
-      last < token && token <= zxid,
-      () => `the lock at ${zxid} has the token ${token}, after ${last}`,
-    )
-    this.#lastToken = token
-    const seen = show([run.data, run.id, run.key, run.attempt, run.createdAt])
-    const wanted = show([item.data, item.id, item.key, item.failures + 1, item.createdAt])
-    ensure(seen === wanted, () => `a job has got ${seen}, but the model has ${wanted}`)
-    // Only `consume` has a `retryDelay`.
-    const earlyMs = item.awaitsRetry && !run.consumer.usesConsume ? 0 : item.dueAt - time
-    ensure(earlyMs <= 0, () => `due time: ${item.data} has started ${earlyMs} ms early`)
-    this.#running.set(item.number, run)
-    this.#outcomes.onLock(run, time)
-    this.#locks.set(run, { first: this.#models.length, item })
-  }
-
-  /** The item must have been next at some moment between its lock and the start. */
-  #start(run: Run): void {
-    const lock = this.#locks.get(run)
-    ensure(lock, () => `${run.data} has started without a lock`)
-    const latest = this.#timing.earliestClock + this.#timing.clockSkewMs + this.#at
-    const item = { ...lock.item, dueAt: -Infinity }
-    const obstacles = this.#models.slice(lock.first).map((model) => model.obstacleOf(latest, item))
-    ensure(obstacles.includes(undefined), () => `${run.data} has started, but ${obstacles[0]}`)
-  }
-
-  /** A success may count after the lock was lost. */
-  #hasSucceeded(item: Item): boolean {
-    return [...this.#locks.keys()].some(
-      ({ data, ending, consumer }) =>
-        data === item.data && ending === 'done' && consumer.usesConsume,
-    )
-  }
-
-  #endLock(change: Change, item: Item, commit: Commit): void {
-    const model = this.#model
-    const run = this.#running.get(item.number)
+  #take(change: ChangeOf<'take'>, zxid: number): void {
+    const [model, item, run] = [this.#model, this.#itemOf(change), this.#runs.get(change)]
+    const obstacle = model.obstacleOf(item)
+    ensure(obstacle === undefined, () => `${item.data} was taken, but ${obstacle}`)
+    this.#progress.onLock(item, run, this.#caller)
     this.#running.delete(item.number)
-    this.#progress.onUnlock(item, run)
-    if (change.kind === 'death') return model.unlock(item, true)
-    ensure(
-      commit.session === item.holder,
-      () => `${change.kind} of ${item.data}, which is running in another session`,
-    )
-    // A fault may take the lock before the result is stored.
-    const mayBeLost = change.kind === 'unlock' && !(run && this.#progress.wasCalm(run.startedAt))
-    const ending = mayBeLost ? 'unlock' : (run?.ending ?? this.#endingWithoutRun(change, item))
-    ensure(
-      ending !== 'fail' || (run?.overranUntil ?? 0) <= this.#at,
-      () => `timeout: ${item.data} was unlocked while its function runs`,
-    )
-    if (typeof ending === 'number') model.requeue(commit.time, item, ending)
-    else if (ending === 'fail') model.fail(commit.time, item, run?.error)
-    else if (ending === 'done' && change.kind === 'remove')
-      this.#outcomes.complete(item, run, change.kept, commit)
+    model.lock(item, change.owner, change.run)
+    if (run === undefined) return
+    const { caller } = run.consumer
+    const seen = show([run.id, run.key, run.attempt, run.createdAt, run.token ?? zxid, caller])
+    const { id, key, failures, createdAt } = item
+    const wanted = show([id, key, failures + 1, createdAt, zxid, this.#caller ?? caller])
+    ensure(seen === wanted, () => `${item.data} has got ${seen}, but the model has ${wanted}`)
+    this.#started.add(run)
+    this.#running.set(item.number, run)
+    this.#outcomes.onLock(run)
+  }
+
+  #changeRun(change: Extract<Change, { run: string }>): void {
+    const model = this.#model
+    const { data, kind } = change
+    const item = [...model.items, ...model.cancelled].find((one) => one.data === data)
+    if (item?.holder?.run !== change.run) {
+      // A success may count after its run was lost.
+      if (change.kind !== 'complete' || change.result === false) return
+      ensure(item && !item.holder, () => `${data} was completed by an earlier run`)
+      return this.#outcomes.complete(item, undefined, change.kept)
+    }
+    const run = this.#running.get(item.number)
+    if (change.kind === 'progress') return this.#outcomes.report(item, run, change.value)
+    this.#onUnlock(item)
+    if (change.kind === 'expire') {
+      ensure(item.holder.isGone, () => `${data} has got a crash, although its owner lives`)
+      ensure(
+        change.backoffMs === 0 || item.deaths > 0,
+        () => `${data} backs off after its first crash`,
+      )
+      return model.crash(item, change.backoffMs)
+    }
+    const isCancelled = model.cancelled.includes(item)
+    // A fault may take the job from its function before the outcome is stored.
+    if (kind === 'release' && !(run && this.#progress.wasCalm(run.startedAt)))
+      return model.unlock(item)
+    this.#outcomes.onEnd(item, run)
+    if (change.kind === 'complete') return this.#complete(item, run, change)
+    if (isCancelled) return model.unlock(item)
+    const isBlamed = kind === 'bury' && item.deaths >= model.options.deaths
+    const ending = run?.ending ?? (isBlamed ? 'bury' : undefined)
+    ensure(ending !== undefined && ending !== 'done', () => `${kind} of ${data} after ${ending}`)
+    if (typeof ending === 'number') model.requeue(item, ending)
+    else if (ending === 'fail') model.fail(item, run!.error)
     else model[ending](item)
-    const after = model.items.find(({ number }) => number === item.number)
-    const wanted = kindOf(item, after, model)
-    ensure(
-      change.kind === wanted,
-      () =>
-        `${change.kind} of ${item.data} after the ending ${ending}, but the model says ${wanted}: ${show(item)}`,
+  }
+
+  #complete(item: Item, run: Run | undefined, { kept, result }: ChangeOf<'complete'>): void {
+    const isVoid = item.isReplaced || this.#model.cancelled.includes(item)
+    ensure(result === !isVoid, () => `the completion of ${show(item)} gave ${show(result)}`)
+    if (isVoid) return this.#model.unlock(item)
+    const changedBy = (call: Call): Item[] => this.#traces.get(call)!.changed
+    const take = this.#callFor(
+      (call) =>
+        call.name === 'take' &&
+        (call.result ?? item.data) === item.data &&
+        changedBy(call).length === 0,
     )
-    if (change.kind === 'move') ensureStored(after!, change.stored, commit)
+    if (take === undefined || run !== undefined) return this.#outcomes.complete(item, run, kept)
+    changedBy(take).push(item)
+    this.#progress.onTake()
+    this.#model.done(item)
   }
 
-  #endingWithoutRun({ kind }: Change, item: Item): 'done' | 'bury' | 'unlock' {
-    if (kind === 'remove' && this.#hasSucceeded(item)) return 'done'
-    return kind === 'bury' && item.deaths >= this.#model.options.deaths ? 'bury' : 'unlock'
+  #onUnlock(item: Item): void {
+    if (!item.holder!.isGone) this.#progress.onUnlock(item, this.#running.get(item.number))
   }
 }
 
-/** Returns the list that must have the item of a change. */
-function subjectsOf({ kind }: Change, model: QueueModel): readonly Item[] {
-  if (kind === 'revive' || kind === 'remove letter') return model.deadLetters
-  if (kind === 'remove completed') return model.completed
-  return kind === 'release' ? model.cancelled : model.items
+function compareJobs({ unfinished, dead, completed }: Jobs, model: QueueModel): void {
+  const rows = model.inOrder().map((item): Row => {
+    const { data, id, key, priority, createdAt, failures, deaths } = item
+    const [delayMs, run] = [Math.max(item.dueAt - model.now, 0), item.holder?.run]
+    return { data, id, key, priority, createdAt, failures, deaths, delayMs, run }
+  })
+  compare('the unfinished jobs', unfinished, rows, (row) => Object.values(row).join())
+  const dataOf = ({ data }: Item): string => data
+  compare('the dead letters', dead, model.deadLetters.map(dataOf), String)
+  compare('the completed jobs', completed, model.completed.map(dataOf), String)
 }
 
-/** Names the change that the model has made to a locked item. */
-function kindOf(before: Item, after: Item | undefined, model: QueueModel): Change['kind'] {
-  if (after === undefined)
-    return model.deadLetters.at(-1)?.number === before.number ? 'bury' : 'remove'
-  if (after.place !== before.place) return 'move'
-  return after.failures > before.failures ? 'fail' : 'unlock'
-}
-
-function differenceOf(item: Item, stored: Stored, time: number): string | undefined {
-  const { path, id, key, priority, isTemporary } = { ...stored, ...item }
-  const delayMs = item.delayedBy === undefined ? 0 : item.dueAt - time
-  const wanted = show({ path, id, key, priority, isTemporary, delayMs })
-  return wanted === show(stored)
-    ? undefined
-    : `has stored ${show(stored)}, but the model has ${wanted}`
-}
-
-function ensureStored(item: Item, stored: Stored, { time }: Commit): void {
-  const difference = differenceOf(item, stored, time)
-  ensure(difference === undefined, () => `a change of ${item.data} ${difference}`)
+function compare<T>(what: string, real: readonly T[], wanted: T[], textOf: (one: T) => string) {
+  for (let at = 0; at < Math.max(real.length, wanted.length); at++) {
+    const [left, right] = [real[at], wanted[at]]
+    ensure(
+      left !== undefined && right !== undefined && textOf(left) === textOf(right),
+      () => `${what} have ${show(left)} at ${at}, but the model has ${show(right)}`,
+    )
+  }
 }

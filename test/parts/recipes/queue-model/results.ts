@@ -3,14 +3,15 @@
  * the call and its end.
  *
  * A process reads the time from its own clock, so a result may rest on any clock's time during the
- * call. `counts`, `list`, `clear` and `retryAll` need several reads. They must be exact for each
- * item that has not changed during the call.
+ * call. `list`, `clear` and `retryAll` need several reads. They must be exact for each item
+ * that has not changed during the call.
  */
 import { isDeepStrictEqual } from 'node:util'
-import type { QueueCounts } from '../../../../lib/recipes/index.js'
 import { describeCall, ensure, show } from './history.js'
 import type { Call, Listed } from './history.js'
 import type { AnyState, Item, QueueModel } from './model.js'
+
+const COUNTED = ['waiting', 'running', 'delayed', 'dead'] as const
 
 /**
  * The states of the model during a call, and the least and the greatest time that any clock has
@@ -19,27 +20,6 @@ import type { AnyState, Item, QueueModel } from './model.js'
 export interface Span {
   readonly models: readonly QueueModel[]
   readonly times: readonly [earliest: number, latest: number]
-  /** The progress that the caller's own jobs have had. It sees a value before that is stored. */
-  readonly ownProgress?: readonly unknown[]
-}
-
-/** True if the call has its result in this state, and changes nothing. */
-export function isWithoutEffect(call: Call, model: QueueModel, { times }: Span): boolean {
-  switch (call.name) {
-    case 'put':
-      return call.result === undefined && !model.copy().put(0, call.data, call.options)
-    case 'cancel':
-      return call.result === false && !model.copy().cancel(call.id, call.running)
-    case 'runNow':
-      return call.result === false && !mustRunNow(model, times[1], call.id)
-    default:
-      return false
-  }
-}
-
-/** An item that awaits a retry may have stored its time, which is then known without a consumer. */
-function mustRunNow(model: QueueModel, now: number, id: string): boolean {
-  return Object.assign(model.copy(), { isRetryDelayKnown: true }).runNow(now, id)
 }
 
 /** Returns the states that a call may report for this version of an item. */
@@ -50,8 +30,6 @@ export function statesOf(item: Item, { models, times }: Span): Set<AnyState> {
     if (model.deadLetters.includes(item)) return states.add('dead')
     if (!model.items.includes(item)) continue
     for (const time of times) states.add(model.stateOf(time, item))
-    if (item.awaitsRetry && item.holder === undefined && times[0] < item.dueAt)
-      states.add('delayed')
   }
   return states
 }
@@ -82,19 +60,30 @@ function alwaysIn(state: AnyState, span: Span): Item[] {
   })
 }
 
-/** Checks a resolved call that is not about one id's place in the order. */
+/** Checks a resolved call. */
 export function checkResult(call: Call, span: Span): void {
   const problem = problemOf(call, span)
   ensure(!problem, () => `result: ${describeCall(call)} gave ${show(call.result)}, but ${problem}`)
 }
 
 function problemOf(call: Call, span: Span): string | false | undefined {
-  const { models, times } = span
+  const { models } = span
   switch (call.name) {
     case 'get':
-      return getProblem(call.id, call.result as Listed | undefined, span)
+      return readProblem(call, span, (model, now) => {
+        const item = model.get(call.id)
+        return item && listedOf(item, model, now)
+      })
     case 'counts':
-      return countsProblem(call.result as QueueCounts, span)
+      return readProblem(call, span, (model, now) =>
+        Object.fromEntries(COUNTED.map((state) => [state, model.list(now, state).length])),
+      )
+    case 'isPaused':
+      return readProblem(call, span, (model, now) => now < model.pausedUntil)
+    case 'cancel': {
+      const isCrashed = models.every((model) => model.withId(call.id)?.holder?.isGone)
+      return call.result === false && isCrashed && 'the job was waiting after a crash'
+    }
     case 'list':
       return listProblem(call.state, call.result as Listed[], span)
     case 'clear':
@@ -115,38 +104,37 @@ function problemOf(call: Call, span: Span): string | false | undefined {
       })
       return !codes.some((code) => code === call.result) && `the model gives ${show(codes)}`
     }
-    case 'isPaused': {
-      // The two kinds of pauses are read one after the other.
-      const mayRun = isEverResumed(span)
-      const isRight = call.result ? models.some((model) => model.isPaused(times[0])) : mayRun
-      return !isRight && 'the model never had that state'
-    }
-    case 'resume':
-      return !isEverResumed(span) && 'the queue is still paused'
-    case 'pause': {
-      const end = times[0] + (call.duration ?? Infinity)
-      const isLongEnough = (model: QueueModel): boolean =>
-        model.isPausedUntilResume || model.pausedUntil >= end
-      return !models.some(isLongEnough) && 'the queue was not paused for so long'
-    }
     default:
       return undefined
   }
 }
 
-function isEverResumed({ models, times }: Span): boolean {
-  return (
-    models.some((model) => !model.isPausedUntilResume) &&
-    models.some((model) => model.pausedUntil <= times[1])
-  )
+/** For a call that reads the queue at one moment. */
+function readProblem(
+  { result }: Call,
+  { models, times: [earliest, latest] }: Span,
+  read: (model: QueueModel, now: number) => unknown,
+): string | undefined {
+  let wanted: unknown
+  for (const model of models.toReversed()) {
+    const first = Math.max(earliest, model.now)
+    const later = [...model.items.map(({ dueAt }) => dueAt), model.pausedUntil]
+    for (const now of [first, ...later.filter((time) => first < time && time <= latest)]) {
+      wanted = read(model, now)
+      if (isDeepStrictEqual(wanted, result)) return undefined
+    }
+  }
+  return `the model has had other results, such as ${show(wanted)}`
 }
 
-function getProblem(id: string, listed: Listed | undefined, span: Span): string | undefined {
-  const found = [...new Set(span.models.map((model) => model.get(id)))]
-  if (listed === undefined)
-    return found.includes(undefined) ? undefined : `the model has ${show(found[0])}`
-  const versions = versionsIn(span).filter((item) => found.includes(item))
-  return listedProblem(listed, versions, span)
+function listedOf(item: Item, model: QueueModel, now: number): Listed {
+  const { data, id, key, priority, completion } = item
+  const isDead = model.deadLetters.includes(item)
+  const state = completion ? 'completed' : isDead ? 'dead' : model.stateOf(now, item)
+  const attempts = completion?.attempts ?? item.failures
+  const dueAt = state === 'delayed' ? item.dueAt : undefined
+  const progress = state === 'waiting' ? undefined : item.progress
+  return { data, id, key, priority, state, attempts, progress, dueAt, completion }
 }
 
 /** The fields of an item that has changed during the call may come from different versions. */
@@ -163,11 +151,10 @@ function listedProblem(listed: Listed, versions: Item[], span: Span): string | u
     const isKept = own.some(({ completion }) => isDeepStrictEqual(completion, listed.completion))
     return isKept ? undefined : `the model has ${show(own.at(-1))}`
   }
-  // The attempt may have ended between two reads.
+  // The job of a crashed process shows no progress.
   const mayLack =
-    listed.progress === undefined && !span.models.at(-1)!.items.some((one) => own.includes(one))
-  const isOwn = state === 'running' && span.ownProgress?.includes(listed.progress) === true
-  if (!mayLack && !isOwn && !own.some(({ progress }) => progress === listed.progress))
+    listed.progress === undefined && state === 'waiting'
+  if (!mayLack && !own.some(({ progress }) => progress === listed.progress))
     return `the model has the progress ${show(own.map(({ progress }) => progress))}`
   if (!unchangedIn(span).includes(item)) return undefined
   const isRight =
@@ -175,21 +162,6 @@ function listedProblem(listed: Listed, versions: Item[], span: Span): string | u
     attempts === item.failures &&
     dueAt === (state === 'delayed' ? item.dueAt : undefined)
   return isRight ? undefined : `the model has ${show(item)}`
-}
-
-function countsProblem(counts: QueueCounts, span: Span): string | undefined {
-  const unchanged = new Set(unchangedIn(span))
-  const changed = versionsIn(span).filter((item) => !unchanged.has(item))
-  // Each move gives an item another znode, which a listing may show besides the first.
-  const changedCount = new Set(changed.map(({ place }) => place)).size
-  for (const state of ['waiting', 'running', 'delayed', 'dead'] as const) {
-    const least = alwaysIn(state, span).length
-    const most =
-      [...unchanged].filter((one) => statesOf(one, span).has(state)).length + changedCount
-    if (counts[state] < least || counts[state] > most)
-      return `the model has from ${least} to ${most} ${state} items`
-  }
-  return undefined
 }
 
 function listProblem(state: AnyState, all: Listed[], span: Span): string | undefined {
@@ -202,7 +174,7 @@ function listProblem(state: AnyState, all: Listed[], span: Span): string | undef
   const missing = sure.find((item) => !all.some(({ data }) => data === item.data))
   if (missing !== undefined) return `it lacks ${missing.data}`
   // The order of delayed items with one time is not defined, nor is the position of one that has
-  // not been promoted yet.
+  // become due since the last write.
   const hasPlace = (item: Item): boolean =>
     state === 'delayed'
       ? sure.every((other) => other === item || other.dueAt !== item.dueAt)

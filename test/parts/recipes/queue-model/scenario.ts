@@ -71,7 +71,6 @@ type Feature =
   | 'replace'
   | 'delay'
   | 'priority'
-  | 'temporary'
   | 'ownRetries'
   | 'timeout'
   // Of a burst or a batch: its receiver is down, so all attempts fail.
@@ -158,7 +157,6 @@ function basicScenario(dice: Random): Scenario {
       replace: dice.pick([0, 0.4, 0.9, 0.9]),
       delay: sometimes(0.15, 0.5),
       priority: sometimes(0.1, 0.6),
-      temporary: sometimes(0.3, 1),
       ownRetries: way === 'consume' ? sometimes(0.2) : 0,
       timeout: sometimes(0.1),
       outage: sometimes(0.2, 0.6),

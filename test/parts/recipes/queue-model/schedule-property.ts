@@ -9,7 +9,6 @@
  */
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
 import { op } from '../../../../lib/index.js'
-import { childrenOf } from '../../../../lib/recipes/common/reads.js'
 import { sleep } from '../../../../lib/recipes/common/wait-for.js'
 import { Queue } from '../../../../lib/recipes/index.js'
 import { insideOf } from '../../../../lib/testing/ensemble.js'
@@ -17,7 +16,7 @@ import type { Property, Subject, Trial, User } from '../property/frame.js'
 import { stepClock } from '../support.js'
 import { cronOf } from './schedule-model.js'
 import { ScheduleReplay } from './schedule-replay.js'
-import { queueOfKind } from '../queue/item-kinds.js'
+import { awaitEmpty, canLoad, loadedProblem, strayIn } from './stored-state.js'
 
 const QUEUE = '/scheduled/jobs'
 const STEADY = { every: 1000 }
@@ -35,9 +34,9 @@ export const queueSchedulesProperty: Property<Coordinator> = {
 
 class SchedulesSubject implements Subject<Coordinator> {
   readonly #trial: Trial
-  readonly #replay = new ScheduleReplay()
+  readonly #replay = new ScheduleReplay(QUEUE)
   readonly counts = this.#replay.counts
-  /** The paths of the jobs that have run, by id. */
+  /** The label and the time of each job that has run, by id. */
   readonly #ran = new Map<string, string>()
   #users = 0
   readonly #sessions = new Set<unknown>()
@@ -56,7 +55,7 @@ class SchedulesSubject implements Subject<Coordinator> {
       applied(process, after, entry)
       if (entry.zxid <= lastZxid) return
       lastZxid = entry.zxid
-      const violation = this.#replay.read(entry.txn)
+      const violation = this.#replay.read(entry.zxid, entry.txn)
       if (violation !== undefined) trial.fail(violation)
       if (this.#isOver) return
       const { dice, seed } = trial
@@ -81,7 +80,7 @@ class SchedulesSubject implements Subject<Coordinator> {
     const { session, dice } = user
     if (user.isClient) stepClock(session, dice.pick([-3_600_000, 0, 3_600_000]))
     if (this.#trial.seed % 2 === 0) compareOnlyVersions(session)
-    const queue = queueOfKind(session, QUEUE, { temporary: dice.chance(0.5) })
+    const queue = new Queue(session, QUEUE)
     const own = `own ${(this.#users += 1)}`
     await this.#workDuring(queue, async () => {
       while (user.goesOn()) {
@@ -130,10 +129,10 @@ class SchedulesSubject implements Subject<Coordinator> {
     const ending = new AbortController()
     const working = queue.consume(
       async (_, item) => {
-        const { id = '', path } = item
-        if (id.startsWith('steady') && (this.#ran.get(id) ?? path) !== path)
+        const [id, name] = [item.id!, `${item.path} ${item.createdAt.getTime()}`]
+        if (id.startsWith('steady') && (this.#ran.get(id) ?? name) !== name)
           this.#trial.fail(`${id} was put twice`)
-        this.#ran.set(id, path)
+        this.#ran.set(id, name)
         if (!id.startsWith('slow')) return
         const { dice } = this.#trial
         await sleep(item.session, dice.integer(1500), item.signal)
@@ -174,6 +173,11 @@ class SchedulesSubject implements Subject<Coordinator> {
         this.#trial.fail(`${id} waits until ${nextAt.toISOString()}`)
       await queue.unschedule(id)
     }
+    await advance(500)
+    for (const session of sessions.filter((one) => canLoad(one, this.#replay.changes))) {
+      const problem = loadedProblem(session, QUEUE, this.#replay.changes.table)
+      if (problem !== undefined) this.#trial.fail(problem)
+    }
     // This ends the delays that have begun while a clock was ahead.
     for (const machine of ensemble ? insideOf(ensemble).world.machines : [])
       machine.wallOffset += 2 * YEAR_MS
@@ -186,14 +190,12 @@ class SchedulesSubject implements Subject<Coordinator> {
         await advance(500)
     })
     await queue.clear('dead')
-    await Promise.all(sessions.map((session) => session.sync()))
+    await awaitEmpty(sessions.at(-1)!, QUEUE, advance)
   }
 
   leftover(session: Coordinator): string | undefined {
-    const [left] = ['schedules', 'timers', 'items', 'temporary'].flatMap((folder) =>
-      childrenOf(session, `${QUEUE}/${folder}`),
-    )
-    if (left !== undefined) return `${left} is left`
+    const stray = strayIn(session, QUEUE)
+    if (stray !== undefined) return stray
     const lost = [...this.#replay.jobs].find((id) => !this.#ran.has(id))
     if (this.#trial.ensemble !== undefined) return lost && `${lost} has not run`
     const ids = [...this.#ran.keys()].filter((id) => id.startsWith('steady')).sort()

@@ -3,7 +3,8 @@ import { isDeepStrictEqual } from 'node:util'
 import { nameOf } from '../../../../lib/core/protocol/path.js'
 import type { Txn } from '../../../../lib/core/tree/txn.js'
 import { parseSchedule } from '../../../../lib/recipes/queue/schedules/schedule-format.js'
-import { idAndKeyOf, parseItemName } from '../../../../lib/recipes/old-queue/znodes/queue-format.js'
+import { ChangeReader, operationsOf } from './changes.js'
+import type { Commit } from './changes.js'
 import { advance, define, rewind } from './schedule-model.js'
 import type { Schedule, Settled } from './schedule-model.js'
 
@@ -15,7 +16,6 @@ export class ScheduleReplay {
     'missed times': 0,
     'skipped times': 0,
     'prevented overlaps': 0,
-    'renamed jobs': 0,
     'rewound schedules': 0,
   }
   readonly #schedules = new Map<string, Schedule>()
@@ -33,31 +33,44 @@ export class ScheduleReplay {
   /** For each job's id, the number of readings before it left the queue; until then `Infinity`. */
   readonly #ends = new Map<string | undefined, number>()
 
+  readonly changes: ChangeReader
+  #unfinished = new Set<string | undefined>()
+
+  constructor(queue: string) {
+    this.changes = new ChangeReader(queue)
+  }
+
+  /** Returns the jobs that the commit has added. */
+  #noteJobs({ batch, changes }: Commit): { id: string | undefined; value: string }[] {
+    const rows = batch?.jobs.unfinished
+    if (rows === undefined) return []
+    const before = this.#unfinished
+    this.#unfinished = new Set(rows.map(({ id }) => id))
+    for (const id of before) this.#ends.set(id, this.#readings.length)
+    for (const id of this.#unfinished) this.#ends.set(id, Infinity)
+    return changes.flatMap((change) =>
+      change.kind === 'put' && change.result !== 0 ? { id: change.id, value: change.data } : [],
+    )
+  }
+
   /** Call it before a session starts a second worker. */
   forgetStarts(): void {
     this.#starts.clear()
   }
 
   /** Returns a violation in words. */
-  read({ body, time, origin }: Txn): string | undefined {
-    const created: { id: string | undefined; value: string }[] = []
-    const deleted = new Set<string | undefined>()
+  read(zxid: number, txn: Txn): string | undefined {
+    const { body, time, origin } = txn
     let record: Buffer | undefined
-    for (const write of body.kind === 'multi' ? body.operations : []) {
-      if (write.kind !== 'create' && write.kind !== 'setData' && write.kind !== 'delete') continue
-      const [name, isRecord] = [nameOf(write.path), write.path.includes('/schedules/')]
-      const item = /\/(items|temporary)\//.test(write.path) ? parseItemName(name) : undefined
-      if (write.kind === 'delete' && item) deleted.add(idAndKeyOf(item).id)
-      else if (write.kind === 'delete') this.#schedules.delete(name)
+    for (const write of operationsOf(body)) {
+      if (write.kind === 'check' || !write.path.includes('/schedules/')) continue
+      const name = nameOf(write.path)
+      if (write.kind === 'delete') this.#schedules.delete(name)
       else if (name === '%now') this.#readings.push({ session: origin?.session, now: time })
-      else if (isRecord) record = Buffer.from(write.data!)
-      else if (item && write.kind === 'create')
-        created.push({ id: idAndKeyOf(item).id, value: String(Buffer.from(write.data!)) })
+      else record = Buffer.from(write.data!)
     }
-    for (const id of deleted) this.#ends.set(id, this.#readings.length)
-    for (const { id } of created) this.#ends.set(id, Infinity)
-    const jobs = created.filter(({ id }) => !deleted.has(id))
-    this.counts['renamed jobs'] += created.length - jobs.length
+    const commit = this.changes.read(zxid, txn)
+    const jobs = commit ? this.#noteJobs(commit) : []
     if (record === undefined) return jobs[0] && `${jobs[0].id} was put in a txn of its own`
     const { definition, data, nextAt, lastAt, skipped = 0, ...stored } = parseSchedule(record)!
     const { id, when, missed, overlap = true } = definition

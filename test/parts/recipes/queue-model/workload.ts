@@ -34,6 +34,7 @@ export class Workload {
   readonly #onError: (queue: RecordedQueue, error: unknown) => void
   readonly #puts = new Map<string, { readonly isFailing: boolean }>()
   #backlog = 0
+  #runs = 0
 
   constructor(
     scenario: Scenario,
@@ -160,7 +161,6 @@ export class Workload {
       replace: (id !== undefined && this.#chance('replace')) || undefined,
       delay: this.#chance('delay') ? dice.integer(dice.pick([1, 20, 600, 4000])) : undefined,
       priority: this.#chance('priority') ? dice.pick([5, 101]) : undefined,
-      isTemporary: this.#chance('temporary') || undefined,
       attempts: hasOwnRetries ? dice.range(1, 3) : undefined,
       retryDelay: hasOwnRetries ? dice.pick([undefined, 0, 700]) : undefined,
     }
@@ -250,10 +250,10 @@ export class Workload {
 
   /** Records that the program has got an item. */
   start(queue: RecordedQueue, consumer: Consumer, item: Item): Run {
-    const { id, key, path, attempt, place } = item
-    // `item.token` would tell the queue that the job can notice the loss of its lock.
-    const { token, lockZxid } = place
-    const seen = { data: String(item.data), id, key, path, attempt, token, lockZxid }
+    const { id, key, attempt } = item
+    const number = (this.#runs += 1)
+    const token = number % 3 === 0 ? item.token : undefined
+    const seen = { data: String(item.data), id, key, attempt, number, token }
     const run: Run = {
       ...seen,
       createdAt: item.createdAt.getTime(),
@@ -306,7 +306,7 @@ export class Workload {
   #succeed(run: Run): unknown {
     const [dice, { outcomes }] = [this.#dice, this.#scenario]
     const isOdd = outcomes && dice.chance(0.15)
-    const result = isOdd ? dice.pick([undefined, UNSTORABLE]) : `${run.data}@${run.token}`
+    const result = isOdd ? dice.pick([undefined, UNSTORABLE]) : `${run.data}@${run.number}`
     Object.assign(run, { ending: 'done', returned: { result } })
     return result
   }
@@ -317,7 +317,7 @@ export class Workload {
     for (let step = 0; step <= steps; step += 1) {
       if (step > 0) await user.sleep(durationMs / steps)
       for (let count = this.#dice.integer(3); count > 0; count -= 1) {
-        const value = `${run.token}:${step}.${count}`
+        const value = `${run.number}:${step}.${count}`
         if (run.ending === undefined) run.reports.push({ value, at: user.now })
         item.progress(value)
       }
