@@ -8,7 +8,7 @@ import { op } from '../../../app/api/op.js'
 import type { Op } from '../../../app/api/op.js'
 import { BatchedCall } from '../../common/timeouts.js'
 import type { CallLimits } from '../../common/timeouts.js'
-import type { LogWrite } from '../../log/log-calls.js'
+import type { LogWrite, Read } from '../../log/log-calls.js'
 import { LogWrites } from '../../log/log-writes.js'
 import type { Batch, BatchHooks } from '../../log/log-writes.js'
 import type { ReadableLog } from '../../log/log-znodes.js'
@@ -68,7 +68,15 @@ export class JobWrite implements LogWrite {
   }
 }
 
+/** Holds calls back, and enqueues them again later. */
+export interface Gate {
+  holds(call: JobWrite | Read): boolean
+  /** Returns the limits for a call that may be held. */
+  extend(limits: CallLimits): CallLimits
+}
+
 export class JobWrites extends LogWrites<JobWrite, Result> {
+  gate: Gate | undefined
   protected readonly keepsOrder = true
   protected override readonly batchBytesMax: number = BATCH_BYTES_MAX
   readonly #copy: JobCopy
@@ -81,11 +89,15 @@ export class JobWrites extends LogWrites<JobWrite, Result> {
     this.#target = { session: log.session, path: parentOf(log.path) }
   }
 
+  override enqueue(call: JobWrite | Read): void {
+    if (this.gate?.holds(call) !== true) super.enqueue(call)
+  }
+
   submit(command: JobWrite['command'], payload?: Payload, limits: CallLimits = {}): JobWrite {
     const { failure } = this.#copy
     const answer = new BatchedCall<unknown>(
       this.#target,
-      limits,
+      this.gate?.extend(limits) ?? limits,
       this.onDrop,
       this.#copy.loadLocally(),
     )

@@ -26,6 +26,7 @@ import { CHECK_MS, UNREADABLE } from '../../log/log-copy.js'
 import type { ReadableLog } from '../../log/log-znodes.js'
 import { ReplicaSource } from '../../log/replica-source.js'
 import { dropReplies } from '../../log/replies.js'
+import { ConversionGate } from '../migration/conversion-gate.js'
 import type { JobTable } from '../table/job-table.js'
 import type { Job } from '../table/job.js'
 import { JobCopy } from './job-copy.js'
@@ -64,6 +65,7 @@ export class OpenQueue {
   /** A caller that comes back after longer intervals raises this. */
   unusedMs: number = UNUSED_MS
   readonly #compactor: Compactor
+  readonly #gate: ConversionGate
   readonly #listeners = new Set<QueueListener>()
   readonly #urgency = new Urgency()
   readonly #stops: (() => void)[] = []
@@ -89,6 +91,7 @@ export class OpenQueue {
       beforeWrite: () => this.#compactor.beforeWrite(),
       afterWrite: () => undefined,
     })
+    this.#gate = new ConversionGate(this, this.#updateSoon)
     // Each call will report the end of the session.
     if (session.endReason !== undefined) source.release()
     else withoutContext(() => this.#open())
@@ -101,13 +104,14 @@ export class OpenQueue {
   }
 
   /**
-   * The table as of the local state; `undefined` while it is being loaded. Listeners get an update
-   * after that load.
+   * The table as of the local state; `undefined` while it is being loaded or converted. Listeners
+   * get an update after that load.
    *
    * @throws If the log cannot be read.
    */
   get table(): JobTable | undefined {
     const { copy } = this
+    if (this.#gate.isShut) return undefined
     if (copy.isCurrent) return copy.table
     const loading = copy.load()
     if (loading !== undefined) return void loading.then(this.#updateSoon)
@@ -123,11 +127,15 @@ export class OpenQueue {
    * Calls `read` after the session's earlier calls, once the table has everything that was
    * committed before this one.
    */
-  read<T>(read: (table: JobTable) => T, limits: CallLimits = {}): Promise<T> {
+  read<T>(read: (table: JobTable) => T, limits: CallLimits = {}, isRepeat = false): Promise<T> {
     const { copy, writes } = this
-    const answer = new BatchedCall<unknown>(this, limits, writes.onDrop, copy.loadLocally())
+    const extended = this.#gate.extend(limits)
+    const answer = new BatchedCall<unknown>(this, extended, writes.onDrop, copy.loadLocally())
+    // Jobs in the old format may have been committed before this call too.
+    const settle = (): unknown =>
+      !isRepeat && this.#gate.check() ? this.read(read, limits, true) : read(copy.read())
     if (limits.signal?.aborted === true) answer.rejectQuietly(limits.signal.reason)
-    else writes.enqueue(new Read(() => read(copy.read()), answer))
+    else writes.enqueue(new Read(settle, answer))
     return answer.promise as Promise<T>
   }
 
@@ -137,7 +145,7 @@ export class OpenQueue {
       const reading = this.read((table) => (throwIfAborted(signal), read(table)), { signal })
       return quiet(this.session, signal, abortable(reading as Promise<T>, signal))
     }
-    return withTimeout(this, limits, readInTime)
+    return withTimeout(this, this.#gate.extend(limits), readInTime)
   }
 
   /**
@@ -210,6 +218,7 @@ export class OpenQueue {
       urgency: this.#urgency,
     })
     this.#stops.push(stop, perPath(session, OpenQueue, 'namespace').set(this.path, this))
+    this.#gate.check()
     this.#lastCheck.baseAt = session.clock.mono()
     this.#timer = session.clock.setTimer(CHECK_MS, this.#onTimer)
   }
@@ -225,6 +234,7 @@ export class OpenQueue {
 
   get #isUsed(): boolean {
     const isBusy = this.writes.isBusy || this.#compactor.running !== undefined || this.#isTidying
+    if (this.#gate.isConverting) return true
     return isBusy || this.#listeners.size > 0 || this.copy.failure !== undefined
   }
 
@@ -234,6 +244,7 @@ export class OpenQueue {
     if (this.#isUsed) this.log.source.seekExact()
     if (this.segments.hasUnused) void this.segments.deleteUnused()
     copy.checkAccess()
+    this.#gate.check()
     this.#updateSoon()
     try {
       if (copy.load() === undefined && session.alive && !session.draining) this.#check(copy.read())

@@ -7,6 +7,7 @@
  * before it. A command with `run` has an effect only during that run, and one with `version` only
  * while the job has that version.
  */
+import type { Adoption } from './adoption.js'
 import type { JobOptions, JobState } from './job.js'
 
 /** The version of the commands and of the rows of a checkpoint. */
@@ -93,7 +94,11 @@ export type Trim = readonly [
 /** The id of an unfinished job, or its number and its version. */
 export type Target = string | readonly [job: number, version: string]
 
+/** Adds jobs with their history. A job whose id is in use is added without it. */
+export type Adopt = readonly [kind: 'adopt', bytes: number, adoption: Adoption]
+
 export type Command =
+  | Adopt
   | Put
   | Replace
   | Take

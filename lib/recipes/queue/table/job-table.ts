@@ -5,6 +5,8 @@
  */
 import { assert } from '../../../core/base/assert.js'
 import { advanceTime } from '../../log/log-table.js'
+import { adopt } from './adoption.js'
+import type { Adoption } from './adoption.js'
 import { checkVersion } from './commands.js'
 import type { Command, Complete, Expire, Fail, Put, Replace, Result } from './commands.js'
 import type { StoredCommands, Take, Target, Trim } from './commands.js'
@@ -111,6 +113,8 @@ export class JobTable extends JobRecords {
           command[4],
           this.#slice(command[1]),
         )
+      case 'adopt':
+        return this.#adopt(command[2])
       default:
         throw new TypeError(`no command is named ${JSON.stringify((command as Command)[0])}`)
     }
@@ -150,6 +154,24 @@ export class JobTable extends JobRecords {
     job.options = options
     this.add(job)
     return job.number
+  }
+
+  #adopt({ jobs, pausedUntil }: Adoption): true {
+    if (pausedUntil !== undefined)
+      this.pausedUntil = Math.max(this.pausedUntil, (pausedUntil ?? Infinity) + this.shiftMs)
+    for (const one of jobs) {
+      const { id, state, valueBytes, valueSegment: name } = one
+      const isTaken = state === undefined && id !== undefined && this.byId.has(id)
+      const job = adopt(isTaken ? { ...one, id: undefined } : one, ++this.lastNumber, this)
+      if (name !== undefined) this.segments.set(name, new Segment(name, valueBytes, this.time))
+      job.version = this.#batchId
+      job.value = name
+        ? new Slice(this.segments.get(name)!, 0, valueBytes)
+        : this.#slice(valueBytes)
+      job.note = this.#slice(one.noteBytes ?? 0)
+      this.add(job)
+    }
+    return true
   }
 
   #replace(command: Replace, value: Slice | undefined): Result {
