@@ -123,7 +123,7 @@ test('a slow take does not remove a new item that has the name of the old one', 
   const { client, other } = given
   await new Queue(other, '/jobs').put('old')
   const slow = new Queue(client, '/jobs').take()
-  await delayWrite(given, 'vivarium:zxid')
+  await delayWrite(given, '"take"')
   await other.deleteRecursive('/jobs')
   await new Queue(other, '/jobs').put('new')
   t.is(String(await slow), 'new')

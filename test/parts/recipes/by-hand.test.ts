@@ -11,7 +11,7 @@ import {
 } from '../../../lib/recipes/index.js'
 import { contendersOf } from '../../../lib/recipes/common/contenders.js'
 import { codeOf, namesIn, scene } from './support.js'
-import { itemNamesIn } from './queue/item-kinds.js'
+import { NONE } from './queue/support.js'
 
 test('a holder whose simple lock was deleted by hand never affects the next holder', async (t) => {
   const { world, sessions } = await scene(t)
@@ -30,22 +30,22 @@ test('a holder whose simple lock was deleted by hand never affects the next hold
   t.true(handle.held)
 })
 
-test('a consumer whose lock another client has deleted does not affect the next consumer', async (t) => {
+test('a consumer whose ephemeral another client has deleted does not affect the next consumer', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two, three] = sessions
   await new Queue(three, '/queue').put('work')
   const robbed = await new Queue(one, '/queue').takeLocked()
   const next = new Queue(two, '/queue').takeLocked()
   await world.advance(100)
-  const [name] = namesIn(three, '/queue/locks')
-  await three.delete(`/queue/locks/${name}`)
+  const owner = namesIn(three, '/queue/log').find((name) => name.startsWith('owner-'))
+  await three.delete(`/queue/log/${owner}`)
   const item = await next
   await world.until(() => robbed.lost.aborted)
   await robbed.requeue()
   await world.advance(1000)
   t.true(item.held)
   await item.done()
-  t.deepEqual(itemNamesIn(two, '/queue'), [])
+  t.deepEqual(await new Queue(two, '/queue').counts(), NONE)
 })
 
 test('a former member cannot change the metadata of a new member with the same name', async (t) => {
@@ -97,22 +97,23 @@ test('a semaphore stores its number of permits also in an existing znode', async
   t.is(await codeOf(new Semaphore(sessions[0], '/jobs', 3).acquire()), 'BAD_ARGUMENTS')
 })
 
-test('if another client deletes an item, its consumer continues with the next one', async (t) => {
+test('if another client deletes a queue, its consumer continues with the next one', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two] = sessions
   const queue = new Queue(one, '/queue')
   await queue.put('stuck')
-  await queue.put('next')
   const done: string[] = []
-  const consuming = queue.consume(async (data, { path }) => {
+  const consuming = queue.consume(async (data) => {
     done.push(String(data))
-    if (done.length === 1) await two.delete(path)
+    if (done.length > 1) return
+    await two.deleteRecursive('/queue')
+    await new Queue(two, '/queue').put('next')
   })
   consuming.catch(() => undefined)
   await world.until(() => done.length === 2)
   await world.advance(100)
   t.deepEqual(done, ['stuck', 'next'])
-  t.deepEqual([itemNamesIn(two, '/queue'), namesIn(two, '/queue/locks')], [[], []])
+  t.deepEqual(await queue.counts(), NONE)
 })
 
 test('a closed barrier stays closed when the session of an earlier `close` ends', async (t) => {

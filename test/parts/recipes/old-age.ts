@@ -10,9 +10,8 @@ import { OPEN_ACL } from '../../../lib/core/protocol/acl.js'
 import { parentOf } from '../../../lib/core/protocol/path.js'
 import { Restoration } from '../../../lib/core/replica/restoration.js'
 import { Counter, DoubleBarrier, GroupMembership, Lock } from '../../../lib/recipes/index.js'
-import { RateLimiter, Semaphore, Store, Topic } from '../../../lib/recipes/index.js'
+import { Queue, RateLimiter, Semaphore, Store, Topic } from '../../../lib/recipes/index.js'
 import { emptyTree } from '../convert/files.js'
-import { PersistentQueue } from './queue/item-kinds.js'
 
 export type Ages = Record<string, Partial<ZooKeeperZnode>>
 
@@ -52,7 +51,7 @@ export function agedBackup(ages: Ages): Restoration {
 
 /** Returns the znodes that `USES` need below `root`. Each has had that many children and writes. */
 export function agesBelow(root: string, created: number, version: number): Ages {
-  const folders = ['store', 'limit', 'lock', 'semaphore', 'group', 'barrier', 'queue/items']
+  const folders = ['store', 'limit', 'lock', 'semaphore', 'group', 'barrier', 'queue/log']
   return {
     ...Object.fromEntries(folders.map((name) => [`${root}/${name}`, { created }])),
     [`${root}/topic/topic-messages`]: { created, version },
@@ -177,7 +176,7 @@ export const USES: Record<string, Use> = {
   },
 
   async 'a queue gives each item once'(t, sessions, root) {
-    const queues = sessions.map((session) => new PersistentQueue(session, `${root}/queue`))
+    const queues = sessions.map((session) => new Queue(session, `${root}/queue`))
     let count = 0
     await concurrently(queues, (queue) =>
       Promise.all([queue.put(`${++count}`), queue.put(`${++count}`)]),

@@ -30,16 +30,6 @@ test('of a retry and a deletion of one dead letter, the first call wins', async 
   t.like(outcomes, [{ status: 'fulfilled' }, { status: 'rejected' }])
 })
 
-test('a dead letter has the data that the consumer has written to its item', async (t) => {
-  const [zk] = (await scene(t)).sessions
-  const queue = new Queue(zk, '/jobs')
-  await queue.put('step 0')
-  const item = await queue.takeLocked()
-  await zk.setData(item.path, 'step 1')
-  await item.bury('failed')
-  t.is(String((await queue.deadLetters())[0]?.data), 'step 1')
-})
-
 test('two closes of an ephemeral barrier replace its znode only once', async (t) => {
   const [zk] = (await scene(t)).sessions
   const barrier = new Barrier(zk, '/barrier')

@@ -5,7 +5,6 @@ import type { Coordinator } from '../../../lib/app/session/coordinator.js'
 import { Queue, RateLimiter, Store, Topic } from '../../../lib/recipes/index.js'
 import { simulated } from '../client/simulated.js'
 import { codeOf, reasonOf } from './support.js'
-import { itemNamesIn } from './queue/item-kinds.js'
 
 const LONG = { sessionTimeout: 60_000, resume: true }
 const RATE = { limit: 1000, interval: 3_600_000 }
@@ -68,7 +67,7 @@ for (const kind of ['replica', 'client'] as const) {
     ])
     t.is(store.get('sum'), 2)
     t.is(new RateLimiter(other, '/limits', RATE).peek('key').remaining, 998)
-    t.is(itemNamesIn(other, '/queue').length, 2)
+    t.like(await new Queue(other, '/queue').counts(), { waiting: 2 })
     t.deepEqual([(await messages.next()).value, (await messages.next()).value], ['before', 'after'])
   })
 

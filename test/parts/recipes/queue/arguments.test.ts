@@ -1,12 +1,13 @@
 // The bounds of a queue's arguments, and the texts of their errors.
 import test from 'ava'
-import { Queue } from '../../../../lib/recipes/index.js'
-import { encodeProgress } from '../../../../lib/recipes/old-queue/dequeuing/progress.js'
 import { checkConsume } from '../../../../lib/recipes/queue/working/consume-options.js'
 import { checkPause } from '../../../../lib/recipes/queue/options/call-options.js'
-import { checkPut } from '../../../../lib/recipes/queue/options/put-options.js'
+import { putCommand } from '../../../../lib/recipes/queue/stored/put-command.js'
+import type { Put } from '../../../../lib/recipes/queue/table/commands.js'
 import { checkDefinition } from '../../../../lib/recipes/queue/schedules/schedule-options.js'
-import { clientOf, fail, oneVoter } from './small-state.js'
+import { Queue } from '../../../../lib/recipes/index.js'
+import { simulated } from '../../client/simulated.js'
+import { fail, never, queueOf } from './support.js'
 
 const DAY_MS = 86_400_000
 const DECADE_MS = 3650 * DAY_MS
@@ -14,8 +15,11 @@ const EVERY = { every: 1000 }
 const ONE = 1 as never
 const code = 'BAD_ARGUMENTS'
 
-const put = (options: object, carrier?: Record<string, string>) =>
-  checkPut('', options, { isTemporary: false, signal: undefined, carrier })
+function put(options: object, carrier?: Record<string, string>) {
+  const [, , , , priority, delayMs, stored] = putCommand(0, options, carrier) as Put
+  return { priority, delayMs, ...stored }
+}
+
 const consume = (options: object) => checkConsume(fail, options)
 
 test('each numeric option of a queue is accepted exactly within its bounds', (t) => {
@@ -24,7 +28,7 @@ test('each numeric option of a queue is accepted exactly within its bounds', (t)
     ['priority', integer, 0, 9999, (priority) => put({ priority }).priority],
     ['delay', ms, 0, DECADE_MS, (delay) => put({ delay }).delayMs],
     ['duration', ms, 0, DECADE_MS, (duration) => checkPause({ duration })],
-    ['retryDelay', ms, 0, 3_600_000, (retryDelay) => put({ retryDelay }).metadata?.retryDelay],
+    ['retryDelay', ms, 0, 3_600_000, (retryDelay) => put({ retryDelay }).retryDelay],
     [
       'retryDelay',
       ms,
@@ -74,7 +78,8 @@ test('each numeric option of a queue is accepted exactly within its bounds', (t)
 })
 
 test("a queue's invalid argument is refused with its name, its rule and its value", async (t) => {
-  const { zk, queue } = await oneVoter(t)
+  const { other: zk } = await simulated(t, { size: 1 })
+  const queue = queueOf(zk)
   const times = 'the times of a schedule must be a cron expression or { every: ms }'
   const unknown = { x: 1 } as never
   const rows: [string, ...(() => unknown)[]][] = [
@@ -177,43 +182,42 @@ test("a queue's options have their defaults, and accept Infinity where it means 
   for (const retryDelay of [1, fail])
     t.is(consume({ attempts: 1, retryDelay, deaths: Infinity }).rules?.deaths, Infinity)
   t.is(checkPause({ duration: Infinity }), Infinity)
-  t.like(put({ replace: false, delay: 0.1 }), { delayMs: 1, hasDelay: true, metadata: undefined })
+  t.like(put({ replace: false, delay: 0.1 }), { delayMs: 1 })
 })
 
-test('a job has metadata only for what its name cannot hold', (t) => {
-  const long = 'x'.repeat(65)
-  t.is(put({ id: 'a', key: 'k' }, {}).metadata, undefined)
-  for (const options of [{ id: long }, { key: long }, { attempts: 1 }])
-    t.like(put(options).metadata, options)
+test('a job stores a carrier of up to 1,024 characters', (t) => {
   const a = 'x'.repeat(1024 - '{"a":""}'.length)
-  t.deepEqual(put({}, { a }).metadata?.carrier, { a })
-  t.is(put({}, { ab: a }).metadata, undefined)
+  t.deepEqual(put({}, { a }).carrier, { a })
+  t.is(put({}, { ab: a }).carrier, undefined)
 })
 
 test('a carrier that is too large keeps its traceparent, and the other fields that fit', (t) => {
   const trace = { traceparent: 'p'.repeat(55), tracestate: 's' }
   for (const baggage of ['x'.repeat(1000), 'x'.repeat(8192)])
-    t.deepEqual(put({}, { baggage, ...trace }).metadata?.carrier, trace)
+    t.deepEqual(put({}, { baggage, ...trace }).carrier, trace)
 })
 
 test('the value of a schedule and the progress of a job may fill their limits', async (t) => {
-  const { queue } = await oneVoter(t)
+  const queue = queueOf((await simulated(t, { size: 1 })).other)
   t.true(await queue.schedule('a'.repeat(999), EVERY, Buffer.alloc(262_144)))
   await t.throwsAsync(queue.schedule('a', EVERY, Buffer.alloc(262_145)), {
     code: 'DATA_TOO_LARGE',
     message: 'the value of a schedule has 262145 bytes; the limit is 262144',
   })
   const text = 'é'.repeat(2047)
-  t.is(encodeProgress(text), `{"progress":"${text}"}`)
-  t.throws(() => encodeProgress(`${text}x`), {
+  await queue.put('', { id: 'a' })
+  const item = await queue.takeLocked()
+  item.progress(text)
+  t.is((await queue.get('a'))?.progress, text)
+  t.throws(() => item.progress(`${text}x`), {
     code: 'DATA_TOO_LARGE',
     message: 'the progress of a job must be at most 4096 bytes of JSON, not 4097',
   })
 })
 
 test('each call of a queue ends at its signal and at its timeout', async (t) => {
-  const { world } = await oneVoter(t)
-  const queue = new Queue(await clientOf(world), '/q')
+  const { world, client } = await simulated(t, { size: 1 })
+  const queue = queueOf(client)
   const calls = (options: object): Promise<unknown>[] => [
     queue.put('', options),
     queue.schedule('s', EVERY, '', options),

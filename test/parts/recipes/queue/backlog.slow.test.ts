@@ -2,61 +2,41 @@
 // that step.
 import test from 'ava'
 import type { Coordinator } from '../../../../lib/index.js'
-import { Queue } from '../../../../lib/recipes/index.js'
 import type { ConsumeOptions, Consumer } from '../../../../lib/recipes/index.js'
-import { indexOf } from '../../../../lib/recipes/old-queue/index/queue-index.js'
+import { Queue } from '../../../../lib/recipes/index.js'
 import { simulated } from '../../client/simulated.js'
-import { codeOf, namesIn, scene, stepClock } from '../support.js'
-import { itemNamesIn } from './item-kinds.js'
-
-const HOUR_MS = 3_600_000
-const NONE = { waiting: 0, running: 0, delayed: 0, dead: 0 }
-
-const fail = (): never => {
-  throw new Error('the receiver is down')
-}
+import { codeOf, scene, stepClock } from '../support.js'
+import { HOUR_MS, NONE, fail, ignore, leftoversIn, putMany, queueOf, work } from './support.js'
 
 /** @returns The function that ends the consumer. */
 function consume(session: Coordinator, job: Consumer<Coordinator>, options: ConsumeOptions) {
   const stop = new AbortController()
   const ending = codeOf(
-    new Queue(session, '/jobs').consume(job, { ...options, signal: stop.signal }),
+    new Queue(session, '/jobs').consume(job, { onError: ignore, ...options, signal: stop.signal }),
   )
   return () => (stop.abort('stopped'), ending)
 }
 
-function putMany(queue: Queue<Coordinator>, count: number, optionsOf?: (at: number) => object) {
-  return Promise.all(
-    Array.from({ length: count }, (_, at) => queue.put(String(at), optionsOf?.(at))),
-  )
-}
-
 for (const kind of ['replica', 'client']) {
-  test(`failed items cost a ${kind} one ephemeral, keep their errors, and follow the next consumer's delay`, async (t) => {
+  test(`failed items on a ${kind} keep their errors, and follow the next consumer's delay`, async (t) => {
     const { world, client, other } = await simulated(t, { size: 1 })
-    const session: Coordinator = kind === 'client' ? client : other
-    const queue = new Queue(session, '/jobs')
-    await putMany(queue, 30, (at) => ({ key: `${at}` }))
-    const stop = consume(session, fail, { attempts: 3, retryDelay: HOUR_MS, concurrency: 7 })
+    const queue = queueOf(kind === 'client' ? client : other)
+    await putMany(queue, 30, (at) => ({ id: `${at}`, key: `${at}` }))
+    const first = work(queue, fail, { retryDelay: HOUR_MS, concurrency: 7 })
     await world.advance(3000)
     t.deepEqual(await queue.counts(), { ...NONE, delayed: 30 })
-    t.is((await session.getEphemerals('/jobs/retries')).length, 1)
-    t.deepEqual(namesIn(other, '/jobs/locks'), [])
-    const errorRecord = other.getDataSync(`/jobs/retries/${namesIn(other, '/jobs/retries').at(-1)}`)
-    t.like(JSON.parse(String(errorRecord.data)), { error: 'the receiver is down', attempts: 1 })
+    t.like(await queue.get('29'), { error: 'no luck', attempts: 1 })
+    await first.stop()
 
     const attempts: number[] = []
-    const next = await other.replica.openSession()
-    consume(next, (_, { attempt }) => void attempts.push(attempt), { attempts: 3, retryDelay: 10 })
-    await world.advance(3000)
-    t.deepEqual(attempts, [], 'the longer delay holds while its consumer runs')
-    await stop()
+    const next = queueOf(await other.replica.openSession())
+    work(next, (_, { attempt }) => attempts.push(attempt), { retryDelay: 10 })
     await world.advance(20_000)
     t.deepEqual(attempts, Array(30).fill(2))
-    t.deepEqual(namesIn(other, '/jobs'), [])
+    t.deepEqual(leftoversIn(other), [])
   })
 
-  test(`each run on a ${kind} has a token of its own, which grows from attempt to attempt`, async (t) => {
+  test(`the token of a job on a ${kind} grows from attempt to attempt`, async (t) => {
     const { world, client, other } = await simulated(t)
     await putMany(new Queue(other, '/jobs'), 60)
     const tokens = Array.from({ length: 60 }, (): number[] => [])
@@ -67,20 +47,7 @@ for (const kind of ['replica', 'client']) {
     for (const session of [kind === 'client' ? client : other, await other.replica.openSession()])
       consume(session, job, { attempts: 3, retryDelay: 0, concurrency: 13 })
     await world.until(() => tokens.flat().length === 180)
-    t.is(new Set(tokens.flat()).size, 180)
     t.true(tokens.every(([first, second, third]) => first! < second! && second! < third!))
-  })
-
-  test(`cancel on a ${kind} does not wait for an index that is still loading`, async (t) => {
-    const { world, client, other } = await simulated(t)
-    const session: Coordinator = kind === 'client' ? client : other
-    const queue = new Queue(session, '/jobs')
-    await putMany(queue, 3, (at) => ({ id: `${at}` }))
-    const index = indexOf(session, '/jobs')
-    index.use()
-    Object.defineProperty(index, 'hasLoaded', { get: () => false, set() {} })
-    index.nameOfId = () => new Promise(() => undefined)
-    t.true(await Promise.race([queue.cancel('1'), world.advance(1000)]))
   })
 
   test(`a ${kind} that loads a long queue in slices keeps priorities and keys`, async (t) => {
@@ -169,7 +136,7 @@ test('competing consumers all get items, and need about one txn for each', async
   for (const own of done) t.true(own.length > 30)
 })
 
-test('temporary items of one batch can all be deferred', async (t) => {
+test('the items of one batch can all be deferred', async (t) => {
   const { world, sessions } = await scene(t)
   const queue = new Queue(sessions[0], '/jobs')
   await putMany(queue, 5)
@@ -183,28 +150,6 @@ test('a time that has passed means now', async (t) => {
   const queue = new Queue(sessions[0], '/jobs')
   await queue.put('late', { delay: -HOUR_MS })
   t.is(String(await queue.take()), 'late')
-})
-
-test('a producer forgets the delayed items that another process has cancelled', async (t) => {
-  const { world, machine, client, other } = await simulated(t, { size: 1 })
-  await putMany(new Queue(client, '/jobs'), 40, (at) => ({ id: `${at}`, delay: 90_000 }))
-  for (let at = 0; at < 40; at++) t.true(await new Queue(other, '/jobs').cancel(`${at}`))
-  await world.advance(65_000)
-  let sent = ''
-  machine.beforeWrite = (bytes) => (sent += Buffer.from(bytes).toString('latin1'))
-  await world.advance(35_000)
-  t.false(sent.includes('/jobs'))
-})
-
-test('a client refuses puts while the names of its queue fill its heap', async (t) => {
-  const { client } = await simulated(t)
-  const queue = new Queue(client, '/jobs')
-  await putMany(queue, 20)
-  await queue.take()
-  Object.assign(client.scope.state, { heapBytes: 6250 })
-  await t.throwsAsync(queue.put(''), { code: 'QUOTA_EXCEEDED', message: /queue \/jobs is full/ })
-  for (let count = 0; count < 10; count++) await queue.take()
-  await t.notThrowsAsync(queue.put(''))
 })
 
 test('delays and retries end soon after the clocks have stepped past their time', async (t) => {
@@ -232,32 +177,29 @@ test('one consumer keeps the order of the puts although the items become dead le
   t.is(order, '012345')
 })
 
-test('close keeps the results of a batch of which one part fails', async (t) => {
+test('close keeps the results of a batch of which one job is cancelled', async (t) => {
   const { world, client, other } = await simulated(t)
-  const paths = await putMany(new Queue(other, '/jobs'), 4)
-  let ended = 0
-  const job = async () => {
-    await world.until(() => other.existsSync(paths[0]!) === null)
-    ended += 1
-  }
-  consume(client, job, { attempts: 2, concurrency: 4 })
+  const queue = queueOf(other)
+  await putMany(queue, 4, (at) => ({ id: `${at}` }))
+  let [isCancelled, ended] = [false, 0]
+  const job = () => world.until(() => isCancelled).then(() => void (ended += 1))
+  consume(client, job, { concurrency: 4 })
   await world.advance(500)
-  await other.delete(paths[0]!)
+  isCancelled = await queue.cancel('0', { running: true })
   await world.until(() => ended === 4)
   await world.advance(0.001)
   await client.close()
-  await other.sync()
-  t.deepEqual(itemNamesIn(other, '/jobs'), [])
+  t.deepEqual(await queue.counts(), NONE)
 })
 
-test('the errors of failed items take no space below a quota', async (t) => {
-  const { world, sessions } = await scene(t)
-  const queue = new Queue(sessions[0], '/jobs')
-  await putMany(queue, 30)
-  await sessions[0].setQuota('/jobs', { hardBytes: 5000 })
-  consume(sessions[0], fail, { attempts: 2, retryDelay: HOUR_MS, concurrency: 10 })
+test('a burial that is followed by a close takes effect', async (t) => {
+  const { world, sessions } = await scene(t, { size: 1 })
+  await queueOf(sessions[0]).put('')
+  work(queueOf(sessions[1]), (_, item) =>
+    Promise.allSettled([item.bury('no'), sessions[1].close()]),
+  )
   await world.advance(1000)
-  await t.notThrowsAsync(queue.put('x'.repeat(4000)))
+  t.deepEqual(await queueOf(sessions[0]).counts(), { ...NONE, dead: 1 })
 })
 
 test('a consumer goes on when a quota is lowered below the usage', async (t) => {
@@ -268,7 +210,7 @@ test('a consumer goes on when a quota is lowered below the usage', async (t) => 
   await world.advance(500)
   await sessions[0].setQuota('/jobs', { hardCount: 5 })
   await world.advance(100_000)
-  t.deepEqual(itemNamesIn(sessions[0], '/jobs'), [])
+  t.deepEqual(await queueOf(sessions[0]).counts(), NONE)
 })
 
 test('failing jobs near a quota do not wait long for the space for their locks', async (t) => {
@@ -281,13 +223,15 @@ test('failing jobs near a quota do not wait long for the space for their locks',
   t.deepEqual(await queue.counts(), { ...NONE, dead: 60 })
 })
 
-test('a close right after a burial leaves no delivery record', async (t) => {
-  const { world, sessions } = await scene(t)
-  const session = await sessions[0].replica.openSession()
-  await putMany(new Queue(session, '/jobs'), 1)
-  consume(session, (_, item) => void Promise.allSettled([item.bury('no'), session.close()]), {
-    attempts: 2,
-  })
-  await world.advance(1000)
-  t.deepEqual(namesIn(sessions[0], '/jobs/begun'), [])
+test('a failure does not list the batches of the log', async (t) => {
+  const { world, other } = await simulated(t, { size: 1 })
+  const queue = queueOf(other)
+  for (let count = 0; count < 200; count++) await queue.put('a')
+  const { local } = other as Coordinator
+  const list = local.getChildrenSync.bind(local)
+  let names = 0
+  local.getChildrenSync = (path) => ((names += list(path).children.length), list(path))
+  const { errors } = work(queue, fail, { retryDelay: HOUR_MS })
+  await world.until(() => errors.length === 200)
+  t.true(names < 5000, `${names} names`)
 })

@@ -1,12 +1,5 @@
 // Pauses, retries and delays that have begun before the leader's clock was set back.
-import test from 'ava'
-import type { Coordinator } from '../../../../lib/index.js'
-import { Queue } from '../../../../lib/recipes/index.js'
-import { warningsLike } from '../../../support.js'
-import { simulated } from '../../client/simulated.js'
-import { YEAR_MS, stepServers, withVoters } from './support.js'
-
-const inBoth = withVoters(1)
+import { HOUR_MS, YEAR_MS, inBoth, stepServers, work } from './support.js'
 
 inBoth('a timed pause lasts its duration although the clock is set back', async (t, scene) => {
   const { world, queue } = scene
@@ -15,7 +8,8 @@ inBoth('a timed pause lasts its duration although the clock is set back', async 
   stepServers(world, -YEAR_MS)
   await world.advance(2900)
   t.true(await queue.isPaused())
-  await world.advance(500)
+  // A process notices the step within a second.
+  await world.advance(1200)
   t.false(await queue.isPaused())
 })
 
@@ -73,18 +67,13 @@ inBoth('a retry waits without writes when the clock returns to its failure', asy
   t.is(runs, 2)
 })
 
-test('a delay keeps its time when the clock is set back, and the producer warns', async (t) => {
-  const { world, client } = await simulated(t, { size: 1 })
-  const warnings = warningsLike(t, /\/late-delay/)
-  const queue = new Queue<Coordinator>(client, '/late-delay')
-  await queue.put('', { id: 'a', delay: 1000 })
-  await queue.put('', { id: 'b', delay: 1000 })
-  stepServers(world, -YEAR_MS)
-  await world.advance(3000)
-  t.true(await queue.runNow('a'))
-  t.regex((await queue.get('b'))!.path, /-after-1000-/)
-  stepServers(world, YEAR_MS)
-  await world.advance(30_000)
-  t.notRegex((await queue.get('b'))!.path, /-after-1000-/)
-  t.regex((await warnings()).join(), /^a delayed job of \S+ waits until [^,]+, because/)
-})
+for (const stepMs of [-HOUR_MS, HOUR_MS])
+  inBoth(`a delayed job starts after a step of the clock by ${stepMs} ms`, async (t, scene) => {
+    const { world, queue } = scene
+    const { runs } = work(queue)
+    await queue.put('a', { delay: 60_000 })
+    await world.advance(5000)
+    stepServers(world, stepMs)
+    await world.advance(stepMs > 0 ? 31_000 : 90_000)
+    t.deepEqual(runs, ['a'])
+  })

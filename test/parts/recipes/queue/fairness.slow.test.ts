@@ -1,15 +1,7 @@
 // `Queue`: retries and replaced items keep their place, until that makes another job starve.
-import test from 'ava'
-import type { Coordinator } from '../../../../lib/index.js'
-import { Queue } from '../../../../lib/recipes/index.js'
-import { indexOf } from '../../../../lib/recipes/old-queue/index/queue-index.js'
-import { simulated } from '../../client/simulated.js'
-import { reasonOf } from '../support.js'
-import { withVoters } from './support.js'
+import { ignore, inBoth } from './support.js'
 
-const inBoth = withVoters(1)
-
-const RETRYING = { attempts: 10_000, retryDelay: 0 }
+const RETRYING = { attempts: 10_000, retryDelay: 0, onError: ignore }
 
 for (const concurrency of [1, 4]) {
   inBoth(
@@ -106,19 +98,6 @@ inBoth(
   },
 )
 
-test('a broken invariant of the index ends its consumer, and the next one works', async (t) => {
-  const { world, other } = await simulated(t)
-  const queue = new Queue<Coordinator>(other, '/jobs')
-  const ending = reasonOf(queue.consume(() => undefined))
-  await world.advance(100)
-  const entry = { name: 'unknown', rank: 0, order: 0, slot: -1, claims: 0, waitsSince: 0 }
-  const absent = { id: undefined, key: undefined, retry: undefined, repeat: undefined }
-  indexOf(other.current, '/jobs').free.add({ ...entry, ...absent })
-  await queue.put('a')
-  t.like(await ending, { name: 'InvariantError' })
-  t.is(String(await queue.take()), 'a')
-})
-
 inBoth(
   'an occasional retry leaves the order of a long backlog alone',
   async (t, { world, queue, worker }) => {
@@ -137,13 +116,13 @@ inBoth(
 )
 
 inBoth(
-  'a trickle of persistent jobs does not hide a temporary one that starves',
+  'a trickle of new jobs does not hide one that starves',
   async (t, { world, queue, worker }) => {
     for (let at = 0; at < 3; at++) await worker.put('failing')
-    await queue.put('temporary')
+    await queue.put('starving')
     let hasRun = false
     void worker.consume(async (data) => {
-      hasRun ||= String(data) === 'temporary'
+      hasRun ||= String(data) === 'starving'
       await world.advance(100)
       if (String(data) === 'failing') throw new Error('not now')
     }, RETRYING)

@@ -2,12 +2,12 @@
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import type { Coordinator, Session } from '../../../../lib/index.js'
-import { Queue } from '../../../../lib/recipes/index.js'
 import type { Ensemble } from '../../../../lib/testing/index.js'
+import { Queue } from '../../../../lib/recipes/index.js'
 import { ClientMachine } from '../../../simulation/clients/client-machine.js'
 import { connectFrom, simulated } from '../../client/simulated.js'
 import { codeOf, namesIn, reasonOf } from '../support.js'
-import { PersistentQueue } from './item-kinds.js'
+import { NONE, UNUSED_MS, fail, work } from './support.js'
 
 interface Queues {
   readonly world: Ensemble
@@ -18,10 +18,7 @@ interface Queues {
   readonly zk: Session
 }
 
-/**
- * Runs the test with two replicas and with two clients. The first puts persistent items, and the
- * second temporary ones.
- */
+/** Runs the test with two replicas and with two clients. */
 function inBoth(title: string, run: (t: ExecutionContext, queues: Queues) => Promise<void>): void {
   for (const kind of ['replicas', 'clients']) {
     test(`${title} (${kind})`, async (t) => {
@@ -35,14 +32,12 @@ function inBoth(title: string, run: (t: ExecutionContext, queues: Queues) => Pro
             : connectFrom(machine, gateways.connectString, { resume: true })),
         )
       }
-      const one = new PersistentQueue(sessions[0]!, '/jobs')
+      const one = new Queue(sessions[0]!, '/jobs')
       const two = new Queue(sessions[1]!, '/jobs')
       await run(t, { world, one, two, sessions, zk })
     })
   }
 }
-
-const NONE = { waiting: 0, running: 0, delayed: 0, dead: 0 }
 
 inBoth('of the puts with one id, one has an effect, until its item is done', async (t, queues) => {
   const { one, two } = queues
@@ -116,9 +111,6 @@ inBoth(
     const { world, one, two } = queues
     await one.put('a', { id: 'a' })
     const stop = new AbortController()
-    const fail = (): never => {
-      throw new Error('bad luck')
-    }
     const options = { attempts: 2, retryDelay: 60_000 }
     const first = one.consume(fail, { ...options, signal: stop.signal })
     await world.advance(1000)
@@ -222,29 +214,15 @@ function abortedAfter({ zk }: Queues, ms: number): AbortSignal {
   return stop.signal
 }
 
-inBoth('ids and keys leave no znode behind', async (t, { world, one, two, zk }) => {
+inBoth('ids and keys leave no znode and no watch behind', async (t, { world, one, two, zk }) => {
   await two.put('a', { id: 'a', key: 'a' })
   await two.put('b', { id: 'b', key: 'b' })
   await two.cancel('b')
   await (await one.takeLocked()).done()
   await world.advance(20_000)
   t.deepEqual(namesIn(zk, '/jobs'), [])
-  await one.put('c', { id: 'c', key: 'c' })
-  await two.take()
-  await world.advance(20_000)
-  t.deepEqual(namesIn(zk, '/jobs'), ['items'])
+  await world.advance(UNUSED_MS)
   t.is(zk.replica.status().watches, 0)
-})
-
-inBoth('a znode that was deleted by hand blocks no id and no key', async (t, queues) => {
-  const { one, two, zk } = queues
-  const path = await one.put('deleted', { id: 'x', key: 'k' })
-  await one.put('without its marker', { key: 'k' })
-  await zk.sync()
-  await zk.delete(path!)
-  await zk.delete(`/jobs/temporary/${namesIn(zk, '/jobs/temporary').at(-1)}`)
-  t.is(String(await two.take()), 'without its marker')
-  t.not(await one.put('again', { id: 'x' }), undefined)
 })
 
 inBoth('an item whose delay is over counts as waiting, also if nobody takes', async (t, queues) => {
@@ -274,4 +252,15 @@ inBoth('onError gets each failure of a consumer, also a timeout', async (t, { wo
     ['Error', 1],
     ['TimeoutError', 2],
   ])
+})
+
+inBoth('a timer that a job has set can reuse its id', async (t, { world, one, sessions }) => {
+  await one.put('first', { id: 'x' })
+  const putAgain = (): void => void one.put('second', { id: 'x' })
+  const { runs } = work(
+    one,
+    (value) => value === 'first' && sessions[0]!.clock.setTimer(0, putAgain),
+  )
+  await world.advance(1000)
+  t.deepEqual(runs, ['first', 'second'])
 })

@@ -4,12 +4,18 @@ import test from 'ava'
 import type { Coordinator, JobContext } from '../../../../lib/index.js'
 import { Queue } from '../../../../lib/recipes/index.js'
 import { simulated } from '../../client/simulated.js'
-import { namesIn } from '../support.js'
-import { HOUR_MS, valuesIn, withVoters } from './support.js'
-
-const inBoth = withVoters(1)
-
-const NONE = { waiting: 0, running: 0, delayed: 0, dead: 0 }
+import { codeOf } from '../support.js'
+import {
+  HOUR_MS,
+  NONE,
+  fail,
+  inBoth,
+  leftoversIn,
+  never,
+  queueOf,
+  valuesIn,
+  work,
+} from './support.js'
 
 function callReceiver(): never {
   throw new Error('the receiver is down')
@@ -30,10 +36,7 @@ inBoth(
     )
     await queue.resume()
     await world.advance(20_000)
-    t.deepEqual(
-      [begun, await worker.isPaused(), namesIn(zk, '/jobs')],
-      [['a', 'b', 'c'], false, []],
-    )
+    t.deepEqual([begun, await worker.isPaused(), leftoversIn(zk)], [['a', 'b', 'c'], false, []])
   },
 )
 
@@ -97,7 +100,7 @@ inBoth('runNow ends one delay or retry delay', async (t, { world, queue, worker 
 
 inBoth(
   "an item's attempts and retry delay replace those of the consumer",
-  async (t, { world, queue, worker, zk }) => {
+  async (t, { world, queue, worker }) => {
     await queue.put('', { attempts: 3, retryDelay: 2000 })
     const times: number[] = []
     void worker.consume(() => (times.push(world.now), callReceiver()), {
@@ -109,7 +112,7 @@ inBoth(
       times.map((at) => Math.round((at - times[0]!) / 1000)),
       [0, 2, 6],
     )
-    t.deepEqual(namesIn(zk, '/jobs'), ['dead'])
+    t.deepEqual(await queue.counts(), { ...NONE, dead: 1 })
   },
 )
 
@@ -171,7 +174,7 @@ for (const end of ['success', 'failure', 'burial', 'requeue']) {
         { attempts: 2, retryDelay: HOUR_MS, concurrency: 2 },
       )
       await world.advance(25_000)
-      t.deepEqual([runs, namesIn(zk, '/jobs')], [['1 1', '3 1'], []])
+      t.deepEqual([runs, leftoversIn(zk)], [['1 1', '3 1'], []])
     },
   )
 }
@@ -225,25 +228,14 @@ test.serial('a carrier travels from the channel of a put to that of its job', as
   ])
 })
 
-test('wrong arguments of the managing calls are refused by name', async (t) => {
-  const queue = new Queue((await simulated(t)).other, '/jobs')
-  for (const [message, call] of [
-    [/'replace' needs/, () => queue.put('', { id: undefined, replace: true })],
-    [/'attempts'.*0/, () => queue.put('', { attempts: 0 })],
-    [/state.*running/, () => queue.clear('running' as never)],
-    [/state.*failed/, () => queue.list('failed' as never).next()],
-    [/'rate'.*5/, () => queue.consume(callReceiver, { rate: 5 as never })],
-    [/'interval'/, () => queue.consume(callReceiver, { rate: { limit: 1 } as never })],
-    [/keepDead.count.*-1/, () => queue.consume(callReceiver, { keepDead: { count: -1 } })],
-  ] as const)
-    await t.throwsAsync(call, { code: 'BAD_ARGUMENTS', message })
-})
-
 inBoth(
   'an item that is replaced in each run waits for no retry, and inherits no deaths',
   async (t, { world, queue, worker, zk }) => {
-    const path = await queue.put('poison', { id: 'a' })
-    await zk.createPath(`${path!.replace('temporary', 'begun')}@1`, 'alone')
+    await queue.put('poison', { id: 'a' })
+    const doomed = await zk.replica.openSession()
+    const first = work(queueOf(doomed), never, { deaths: 1 })
+    await world.until(() => first.runs.length === 1)
+    await world.expire(doomed)
     const replace = () => queue.put('good', { id: 'a', replace: true })
     await replace()
     let runs = 0
@@ -269,23 +261,26 @@ inBoth('runNow is false for a retry that is due already', async (t, { world, que
   t.deepEqual([await queue.runNow('early'), await queue.runNow('late')], [false, false])
 })
 
-inBoth('a process without a consumer follows long folders', async (t, { world, queue, worker }) => {
-  const ids = Array.from({ length: 240 }, (_, at) => String(at))
-  await Promise.all(ids.map((id, at) => queue.put(id, { id, attempts: 1 + (at % 2) })))
-  void worker.consume(callReceiver, { attempts: 2, retryDelay: HOUR_MS, concurrency: 50 })
-  await world.advance(2000)
-  t.like([await queue.get('0'), await queue.get('1')], [{ state: 'dead' }, { state: 'delayed' }])
-  await Promise.all([queue.runNow('1'), queue.put('again', { id: '0', attempts: 1 })])
-  await world.advance(1000)
-  t.like(await queue.get('1'), { state: 'dead', attempts: 2 })
-  t.is(String((await queue.get('0'))?.data), 'again')
-  await worker.clear('dead', { filter: ({ data }) => String(data) === 'again' })
-  t.deepEqual([String((await queue.get('0'))?.data), await queue.get('none')], ['0', undefined])
-})
+inBoth(
+  'a process without a consumer finds the jobs that others have changed',
+  async (t, { world, queue, worker }) => {
+    const ids = Array.from({ length: 240 }, (_, at) => String(at))
+    await Promise.all(ids.map((id, at) => queue.put(id, { id, attempts: 1 + (at % 2) })))
+    void worker.consume(callReceiver, { attempts: 2, retryDelay: HOUR_MS, concurrency: 50 })
+    await world.advance(2000)
+    t.like([await queue.get('0'), await queue.get('1')], [{ state: 'dead' }, { state: 'delayed' }])
+    await Promise.all([queue.runNow('1'), queue.put('again', { id: '0', attempts: 1 })])
+    await world.advance(1000)
+    t.like(await queue.get('1'), { state: 'dead', attempts: 2 })
+    t.is(String((await queue.get('0'))?.data), 'again')
+    await worker.clear('dead', { filter: ({ data }) => String(data) === 'again' })
+    t.deepEqual([String((await queue.get('0'))?.data), await queue.get('none')], ['0', undefined])
+  },
+)
 
-test('get rejects if its client closes while it loads the names', async (t) => {
+test('get rejects if its client closes while it loads the queue', async (t) => {
   const outcomes = new Set<unknown>()
-  for (let lateMs = 100; lateMs <= 300; lateMs += 50) {
+  for (let lateMs = 0; lateMs <= 200; lateMs += 50) {
     const { world, client, machine, other } = await simulated(t, { size: 1 })
     const queue = new Queue(other, '/jobs')
     await Promise.all(Array.from({ length: 120 }, (_, at) => queue.put('', { id: String(at) })))
@@ -302,3 +297,42 @@ test('get rejects if its client closes while it loads the names', async (t) => {
   }
   t.deepEqual([outcomes.has('rejects'), outcomes.has(undefined)], [true, false])
 })
+
+inBoth('a dead letter is retried or deleted once', async (t, { queue }) => {
+  for (const id of ['a', 'b']) await queue.put(id, { id })
+  for (const _ of 'ab') await (await queue.takeLocked()).bury('no luck')
+  const [one, two] = await queue.deadLetters()
+  t.like(one, { id: 'a', error: 'no luck', attempts: 1 })
+  await one!.retry()
+  t.is(await codeOf(one!.retry()), 'NO_NODE')
+  await queue.put('other', { id: 'b' })
+  t.is(await codeOf(two!.retry()), 'NODE_EXISTS')
+  await two!.delete()
+  t.is(await codeOf(two!.delete()), 'NO_NODE')
+  t.deepEqual(await valuesIn(queue, 'waiting'), ['a', 'other'])
+})
+
+inBoth('retryAll and clear change the jobs that their filter picks', async (t, { queue }) => {
+  for (const value of 'abc') await queue.put(value)
+  for (const _ of 'abc') await (await queue.takeLocked()).bury('no luck')
+  await queue.put('d', { delay: HOUR_MS })
+  t.is(await queue.retryAll({ filter: ({ data }) => String(data) !== 'b' }), 2)
+  t.is(await queue.clear('waiting', { filter: ({ data }) => String(data) === 'a' }), 1)
+  t.deepEqual([await queue.clear('delayed'), await queue.clear('dead')], [1, 1])
+  t.deepEqual(await queue.counts(), { waiting: 1, running: 0, delayed: 0, dead: 0 })
+  t.is(String(await queue.take()), 'c')
+})
+
+for (const call of ['runNow', 'replace'])
+  test(`${call} ends a backoff also in the process in which the job has failed`, async (t) => {
+    const { world, client, other } = await simulated(t, { size: 1 })
+    const queue = queueOf(other)
+    await queue.put('long')
+    await queueOf(client).takeLocked()
+    await queue.put('a', { id: 'a' })
+    const { runs } = work(queue, (_, item) => item.attempt > 1 || fail(), { retryDelay: HOUR_MS })
+    await world.advance(1000)
+    await (call === 'runNow' ? queue.runNow('a') : queue.put('b', { id: 'a', replace: true }))
+    await world.advance(60_000)
+    t.is(runs.length, 2)
+  })

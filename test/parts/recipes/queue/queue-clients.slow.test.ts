@@ -1,12 +1,12 @@
-// What a queue costs its clients, and what they do without the data and the stats of its znodes.
+// What a queue costs its clients, also on a slow or broken link.
 import test from 'ava'
 import type { Client } from '../../../../lib/client/index.js'
 import { Queue } from '../../../../lib/recipes/index.js'
-import { indexOf } from '../../../../lib/recipes/old-queue/index/queue-index.js'
 import { ClientMachine } from '../../../simulation/clients/client-machine.js'
 import { connectFrom, simulated } from '../../client/simulated.js'
 import type { Scene } from '../../client/simulated.js'
-import { PersistentQueue, queueOfKind } from './item-kinds.js'
+import { reasonOf } from '../support.js'
+import { NONE, holdUp, queueOf, spyOn, work } from './support.js'
 
 const ITEM_BYTES = 20_000
 
@@ -21,87 +21,28 @@ function further({ gateways }: Scene, name: string): Promise<Client> {
   return connectFrom(new ClientMachine(gateways, name), gateways.connectString)
 }
 
-test('a producer watches nothing, and a consumer downloads only the items that it takes', async (t) => {
-  const { gateways, machine, client, other } = await simulated(t)
+test('a producer downloads no value, and a consumer only those that it takes', async (t) => {
+  const { world, machine, client, other } = await simulated(t, { size: 1 })
   const data = Buffer.alloc(ITEM_BYTES)
-  for (const temporary of [false, true]) {
-    const queue = queueOfKind(other, '/jobs', { temporary })
-    await Promise.all([0, 0, 0, 0, 0, 0, 60_000, 60_000].map((delay) => queue.put(data, { delay })))
-  }
+  for (const delay of [0, 0, 0, 0, 0, 0, 60_000, 60_000]) await queueOf(other).put(data, { delay })
   const received = downloads(machine)
-  const queue = new PersistentQueue(client, '/jobs')
+  const queue = queueOf(client)
   await Promise.all([queue.put(data), queue.put(data, { delay: 60_000 })])
-  t.true(received() < 1500)
-  for (const replica of gateways.inside.replicas.values()) t.is(replica.status().watches, 0)
+  await world.advance(20_000)
+  t.true(received() < ITEM_BYTES, `${received()} bytes`)
+  const taken = downloads(machine)
   await queue.take()
   await (await queue.takeLocked()).done()
-  t.true(received() > 2 * ITEM_BYTES && received() < 3 * ITEM_BYTES)
-})
-
-for (const bytes of [10, 3000]) {
-  test(`a client reads the stats of many items of up to ${bytes} bytes ${bytes > 10 ? 'without their data' : 'in shared requests'}`, async (t) => {
-    const { client, other } = await simulated(t)
-    const paths = Array.from({ length: 540 }, (_, at) => `/item-${at}`)
-    await Promise.all(
-      paths.map((path, at) => other.create(path, Buffer.alloc(at < 520 ? 0 : bytes))),
-    )
-    await other.delete(paths[510]!)
-    await client.sync()
-    const { patient } = client
-    const multiRead = patient.multiRead.bind(patient)
-    let requests = 0
-    patient.multiRead = ((reads: []) =>
-      ++requests === 2
-        ? Promise.reject(new Error('refused'))
-        : multiRead(reads)) as typeof multiRead
-    const reader = client.access.bulkReader()
-    const czxids = new Map<string, number | undefined>()
-    const read = async (path: string) =>
-      reader.withStat(path, (stat) => void czxids.set(path, stat?.czxid))
-    for (const slice of [paths.slice(0, 500), paths.slice(500)]) await Promise.all(slice.map(read))
-    t.is(czxids.size, paths.length)
-    t.true(paths.every((path) => czxids.get(path) === other.existsSync(path)?.czxid))
-    t.is(requests, bytes > 10 ? 0 : 3)
-  })
-}
-
-test('a client that is loading a long queue counts it without a second listing', async (t) => {
-  const { client, other, machine } = await simulated(t, { size: 1 })
-  const producer = new PersistentQueue(other, '/jobs')
-  await Promise.all(Array.from({ length: 3100 }, () => producer.put('')))
-  await producer.put('', { delay: 60_000 })
-  await (await producer.takeLocked()).bury('bad')
-  await producer.takeLocked()
-  const index = indexOf(client, '/jobs')
-  index.use()
-  Object.defineProperty(index, 'hasLoaded', { get: () => false, set() {} })
-  await client.patient.sync()
-  const received = downloads(machine)
-  const counts = await new PersistentQueue(client, '/jobs').counts({ timeout: 5000 })
-  t.deepEqual(counts, { waiting: 3098, running: 1, delayed: 1, dead: 1 })
-  t.true(received() < 5000)
-})
-
-test('a client counts the failed items of a long queue also if a quota leaves them no error records', async (t) => {
-  const { world, client, other } = await simulated(t, { size: 1 })
-  const queue = new Queue(other, '/jobs')
-  await Promise.all(
-    Array.from({ length: 1010 }, (_, at) => queue.put('', { id: `${at}`, key: `${at % 7}` })),
-  )
-  await other.setQuota('/jobs', { hardCount: 100_000 })
-  const fail = () => world.advance(10).then(() => Promise.reject(new Error('down')))
-  queue.consume(fail, { attempts: 2, retryDelay: 60_000 }).catch(() => undefined)
-  await world.advance(1000)
-  t.like(await new PersistentQueue(client, '/jobs').counts(), { waiting: 1003, delayed: 7 })
+  t.true(taken() > 2 * ITEM_BYTES && taken() < 3 * ITEM_BYTES, `${taken()} bytes`)
 })
 
 test('the first failures of many jobs at once need no request for each', async (t) => {
   const { world, client, other } = await simulated(t)
-  const queue = new PersistentQueue(client, '/jobs')
+  const queue = new Queue(client, '/jobs')
   await Promise.all(Array.from({ length: 40 }, () => queue.put('')))
   const failing = world.advance(2000).then(() => other.scope.state.lastZxid)
-  const fail = () => failing.then(() => Promise.reject(new Error('down')))
-  queue.consume(fail, { attempts: 2, retryDelay: 60_000, concurrency: 40 }).catch(() => undefined)
+  const failAtOnce = () => failing.then(() => Promise.reject(new Error('down')))
+  work(queue, failAtOnce, { retryDelay: 60_000, concurrency: 40 })
   const before = await failing
   await world.advance(2000)
   t.like(await queue.counts(), { delayed: 40 })
@@ -111,7 +52,7 @@ test('the first failures of many jobs at once need no request for each', async (
 for (const call of ['clear', 'retryAll']) {
   test(`${call} begins no write after its timeout, and does not claim to have written nothing`, async (t) => {
     const { world, client, other, machine } = await simulated(t, { size: 1 })
-    const [queue, far] = [new PersistentQueue(other, '/jobs'), new PersistentQueue(client, '/jobs')]
+    const [queue, far] = [new Queue(other, '/jobs'), new Queue(client, '/jobs')]
     await Promise.all(Array.from({ length: 210 }, () => queue.put('')))
     for (let count = 0; count < 210; count++) await (await queue.takeLocked()).bury('bad')
     const options = { timeout: 1000, onProgress: () => machine.isolate() }
@@ -125,7 +66,7 @@ for (const call of ['clear', 'retryAll']) {
 }
 
 test('an abort between two batches of clear says that the call has written', async (t) => {
-  const queue = new PersistentQueue((await simulated(t, { size: 1 })).other, '/jobs')
+  const queue = new Queue((await simulated(t, { size: 1 })).other, '/jobs')
   await Promise.all(Array.from({ length: 210 }, () => queue.put('')))
   const stop = new AbortController()
   const clearing = queue.clear('waiting', { signal: stop.signal, onProgress: () => stop.abort() })
@@ -133,39 +74,7 @@ test('an abort between two batches of clear says that the call has written', asy
   t.like(await queue.counts(), { waiting: 10 })
 })
 
-test('puts keep their order if another process creates the folder between them', async (t) => {
-  const { world, client, other } = await simulated(t)
-  await client.patient.create('/jobs')
-  const { patient } = client
-  const create = patient.create.bind(patient)
-  // The first put misses the folder, and each later request finds it.
-  patient.create = (async (path: string, data: string, options: object) => {
-    if (data !== 'first' || other.existsSync('/jobs/items') !== null) {
-      await world.until(() => other.existsSync('/jobs/items') !== null)
-      return create(path, data, options)
-    }
-    const missed: unknown = await create(path, data, options).catch((error: unknown) => error)
-    await other.create('/jobs/items')
-    throw missed
-  }) as typeof create
-  const queue = new PersistentQueue(client, '/jobs')
-  const paths = await Promise.all(['first', 'second', 'third'].map((data) => queue.put(data)))
-  t.deepEqual(paths, paths.toSorted())
-})
-
-test('temporary items are taken after the others, in the order of their puts', async (t) => {
-  const { client, other } = await simulated(t)
-  // The names have the zxids of the producers' keep-alive nodes.
-  for (const [name, data] of Object.entries({ '7.1': 'a', '9.1': 'b', '7.2': 'c', '8.1': 'd' }))
-    await other.createPath(`/jobs/temporary/item-0100-${name}`, data)
-  for (const data of ['x', 'y']) await new PersistentQueue(other, '/jobs').put(data)
-  await client.sync()
-  const queue = new PersistentQueue(client, '/jobs')
-  const taken = await Promise.all(Array.from({ length: 6 }, () => queue.take()))
-  t.deepEqual(taken.map(String), ['x', 'y', 'a', 'b', 'c', 'd'])
-})
-
-test('idle clients do not all try to lock each new item', async (t) => {
+test('idle clients do not all try to take each new item', async (t) => {
   const [consumers, items] = [10, 20]
   const scene = await simulated(t)
   const { world, other } = scene
@@ -174,41 +83,95 @@ test('idle clients do not all try to lock each new item', async (t) => {
     const client = await further(scene, `consumer ${number}`)
     const multi = client.patient.multi.bind(client.patient)
     client.patient.multi = (ops) => {
-      if (ops[0]?.kind === 'check') attempts += 1
+      if (ops.some((one) => 'data' in one && String(one.data).includes('"take"'))) attempts += 1
       return multi(ops)
     }
-    void new PersistentQueue(client, '/jobs').consume(() => void (processed += 1))
+    void new Queue(client, '/jobs').consume(() => void (processed += 1))
   }
   for (let number = 1; number <= items; number++) {
-    await new PersistentQueue(other, '/jobs').put('')
+    await new Queue(other, '/jobs').put('')
     await world.until(() => processed === number)
   }
   t.true(attempts < (consumers * items) / 2, `${attempts} attempts`)
 })
 
-test('a client buries an item on which processes have died, and sweeps the delivery records', async (t) => {
-  const { world, client, other } = await simulated(t)
-  const path = await new PersistentQueue(other, '/jobs').put('poison')
-  const delivery = path.replace('items', 'begun')
-  await other.createPath(`${delivery}@1`)
-  await other.createPath(`${delivery}@-72057594037927937`, 'alone')
-  await other.createPath('/jobs/begun/item-0100-0000000099@1')
-  const queue = new PersistentQueue(client, '/jobs')
-  void queue.consume(() => t.fail('the item was processed'), { attempts: 3, deaths: 2 })
-  await world.until(() => other.existsSync('/jobs/begun')?.numChildren === 0)
-  t.like(await queue.deadLetters(), [{ error: '2 processes have died while processing this item' }])
+/** Lets each tick of the client take 1 ms, so that a busy loop ends. Counts those ticks. */
+function countTicks({ machine }: Scene): { count: number } {
+  const ticks = { count: 0 }
+  machine.afterTurn = (run) => void ((ticks.count += 1), machine.setTimer(1, run))
+  return ticks
+}
+
+test('a client that waits for the data of a batch does not spin', async (t) => {
+  const scene = await simulated(t, { size: 1 })
+  const { world, machine, client, other } = scene
+  const ticks = countTicks(scene)
+  machine.distanceMs = 50
+  await Promise.all(Array.from({ length: 200 }, () => queueOf(other).put('a')))
+  work(queueOf(other), () => world.advance(30))
+  const { runs } = work(queueOf(client), () => world.advance(30))
+  await world.advance(6000)
+  t.true(ticks.count < 500, `${ticks.count} ticks for ${runs.length} jobs`)
 })
 
-test("near the end of Apache's sequence numbers, a client puts temporary items", async (t) => {
-  const { client, other } = await simulated(t, { size: 1 })
-  await other.createPath('/jobs/items')
-  const { patient } = client
-  const create = patient.create.bind(patient)
-  Object.defineProperty(patient, 'origin', { value: { ...client.origin, isZooKeeper: () => true } })
-  patient.create = (async (path: string, data: string, options: object) =>
-    (await create(path, data, options)).replace(/\d{10}$/, '2100000000')) as typeof create
-  const queue = new PersistentQueue(client, '/jobs')
-  t.regex(await queue.put('a'), /^\/jobs\/items\//)
-  t.regex(await queue.put('b'), /^\/jobs\/temporary\//)
-  t.deepEqual([await queue.take(), await queue.take()].map(String), ['a', 'b'])
+test('a worker survives the cuts of its connection, and runs each job once', async (t) => {
+  const scene = await simulated(t, { size: 1 })
+  const { world, machine, client, other } = scene
+  const ticks = countTicks(scene)
+  for (let at = 0; at < 40; at++) await queueOf(other).put(String(at))
+  let chunks = 0
+  machine.onWrite = () => void (++chunks % 23 === 0 && machine.setTimer(0, () => machine.cut()))
+  const { runs, ended } = work(queueOf(client))
+  t.is(await Promise.race([ended, world.advance(120_000)]), undefined)
+  t.is(new Set(runs).size, 40)
+  t.is(runs.length, 40)
+  t.true(ticks.count < 500, `${ticks.count} ticks`)
+})
+
+test('a resuming worker survives an expiry while it reads a value', async (t) => {
+  const scene = await simulated(t, { size: 1, resume: true })
+  const { world, machine, client, other } = scene
+  countTicks(scene)
+  await queueOf(other).put('a')
+  const { runs, ended } = work(queueOf(client))
+  await holdUp(scene, 'segment-', 100)
+  machine.isolate()
+  await world.advance(20_000)
+  machine.heal()
+  t.is(await Promise.race([ended, world.advance(30_000)]), undefined)
+  t.deepEqual(runs, ['a'])
+})
+
+for (const call of ['get', 'list'])
+  test(`the timeout of ${call} covers the download of a value`, async (t) => {
+    const scene = await simulated(t, { size: 1 })
+    await queueOf(scene.other).put('a', { id: 'a' })
+    const [queue, options] = [queueOf(scene.client), { timeout: 500 }]
+    const reading = call === 'get' ? queue.get('a', options) : queue.list('waiting', options).next()
+    const outcome = reasonOf(reading).catch(() => 'resolved')
+    await holdUp(scene, 'segment-', 2000)
+    t.like(await outcome, { name: 'TimeoutError' })
+  })
+
+test('a client that keeps putting downloads no value', async (t) => {
+  const scene = await simulated(t, { size: 1 })
+  const { world, client } = scene
+  const hasDownloaded = spyOn(scene, 'backlog')
+  for (let count = 0; count < 20; count++) {
+    await queueOf(client).put('backlog')
+    await world.advance(1000)
+  }
+  t.false(hasDownloaded())
+})
+
+test('a distant worker starts no job after a pause that has followed its take', async (t) => {
+  const { world, machine, client, other } = await simulated(t, { size: 1 })
+  const queue = queueOf(other)
+  machine.distanceMs = 100
+  await queue.put('a')
+  const { runs } = work(queueOf(client))
+  while ((await queue.counts()).running === 0) await world.advance(10)
+  await queue.pause()
+  await world.advance(5000)
+  t.deepEqual([runs, await queue.counts()], [[], { ...NONE, waiting: 1 }])
 })

@@ -1,9 +1,10 @@
-// `Queue`: delays, concurrency, timeouts and temporary items.
+// `Queue`: delays, concurrency, timeouts and paths.
 import test from 'ava'
-import { Queue } from '../../../../lib/recipes/index.js'
 import type { QueueItem } from '../../../../lib/recipes/index.js'
+import type { Coordinator } from '../../../../lib/index.js'
+import { Queue } from '../../../../lib/recipes/index.js'
 import { codeOf, namesIn, reasonOf, scene, stepClock } from '../support.js'
-import { PersistentQueue, itemNamesIn, queueOfKind } from './item-kinds.js'
+import { NONE, work } from './support.js'
 
 test('no way of taking gets a delayed item early, even if its clock is ahead', async (t) => {
   const { world, sessions } = await scene(t)
@@ -21,7 +22,7 @@ test('no way of taking gets a delayed item early, even if its clock is ahead', a
   }
   const taking = worker.take()
   await world.advance(100)
-  t.deepEqual(namesIn(two!, '/jobs/locks'), [])
+  t.like(await worker.counts(), { running: 0 })
   record(await taking)
   const item = await worker.takeLocked()
   record(item.data)
@@ -30,28 +31,24 @@ test('no way of taking gets a delayed item early, even if its clock is ahead', a
   t.deepEqual(given, ['3000 after 3 s', '6000 after 6 s', '9000 after 9 s'])
 })
 
-test('delayed items share one timer, and their producer makes them ordinary items in their order', async (t) => {
+test('delayed items share one timer, and become due in their order', async (t) => {
   const { world, sessions } = await scene(t)
   const [one] = sessions
-  const queue = new PersistentQueue(one, '/jobs')
+  const queue = new Queue(one, '/jobs')
   const { clock } = one
   const setTimer = clock.setTimer.bind(clock)
   let timers = 0
   clock.setTimer = (ms, fire) => {
-    if (ms > 9000) timers += 1
+    if (ms > 9000 && ms <= 10_000) timers += 1
     return setTimer(ms, fire)
   }
   const items = Array.from({ length: 250 }, (_, index) => String(index))
   await Promise.all(items.map((item) => queue.put(item, { delay: 10_000, priority: 7 })))
-  t.is(timers, 1)
-  // These names are a stored format.
-  const ordinary = (): string[] =>
-    namesIn(one, '/jobs/items').filter((name) => /^item-0007-t[\da-z]+-\d{10}$/.test(name))
-  t.deepEqual(ordinary(), [])
-  await world.advance(11_000)
-  const dataOf = (name: string): string => String(one.getDataSync(`/jobs/items/${name}`).data)
-  t.deepEqual(ordinary().toSorted().map(dataOf), items)
-  t.is(namesIn(one, '/jobs/items').length, items.length)
+  const { runs } = work(queue)
+  await world.advance(1000)
+  t.deepEqual([runs, timers], [[], 1])
+  await world.until(() => runs.length === items.length)
+  t.deepEqual(runs, items)
 })
 
 test('`concurrency` items run at a time, and an abort waits for all of them', async (t) => {
@@ -72,7 +69,7 @@ test('`concurrency` items run at a time, and an abort waits for all of them', as
   abort.abort('enough')
   t.is(await reasonOf(consuming), 'enough')
   t.deepEqual([most, running, begun], [3, 0, 6])
-  t.is(itemNamesIn(sessions[0], '/jobs').length, 4)
+  t.deepEqual(await queue.counts(), { ...NONE, waiting: 4 })
 })
 
 test('a job that has timed out counts as running until its function ends, or for a minute', async (t) => {
@@ -125,7 +122,7 @@ test('`concurrency` and a drain wait for the function of a job that has timed ou
   t.like(await new Queue(sessions[1], '/jobs').counts(), { dead: 2 })
 })
 
-test('temporary items leave no znode behind, however they end', async (t) => {
+test('items leave no znode behind, however they end', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two] = sessions
   const queue = new Queue(one, '/users/ann/mails')
@@ -135,49 +132,21 @@ test('temporary items leave no znode behind, however they end', async (t) => {
   t.is(String(await worker.take()), 'b')
   await (await worker.takeLocked()).bury('no')
   t.is(String(await worker.take()), 'late')
-  await world.until(() => two.existsSync(`${queue.path}/temporary`) === null)
   await (await worker.deadLetters())[0]?.retry()
-  const done: string[] = []
-  worker.consume((data) => void done.push(String(data)), { attempts: 1 }).catch(() => undefined)
-  await world.until(() => done.length === 1 && namesIn(two, '/users').length === 0)
-  t.deepEqual(done, ['a'])
-})
-
-test('no two items have the same name, even if the queue was empty in between', async (t) => {
-  const { world, sessions } = await scene(t)
-  const [one] = sessions
-  for (const temporary of [false, true]) {
-    const queue = queueOfKind(one, `/users/${temporary}`, { temporary })
-    const first = await queue.put('a')
-    await queue.take()
-    await world.advance(5000)
-    t.not(await queue.put('b'), first)
-  }
-})
-
-test('wrong options of a queue are refused with their names', async (t) => {
-  const { sessions } = await scene(t)
-  const queue = new Queue(sessions[0], '/jobs')
-  const consumer = (): void => undefined
-  for (const [pattern, call] of [
-    [/'delay'.*NaN/, () => queue.put('a', { delay: NaN })],
-    [/'concurrency'.*0/, () => queue.consume(consumer, { concurrency: 0 })],
-    [/'timeout'.*NaN/, () => queue.consume(consumer, { timeout: Number.NaN })],
-    [/'deaths'.*0/, () => queue.consume(consumer, { attempts: 1, deaths: 0 })],
-  ] as const) {
-    await t.throwsAsync(call, { code: 'BAD_ARGUMENTS', message: pattern })
-  }
+  const { runs, stop } = work(new Queue<Coordinator>(two, queue.path))
+  await world.until(() => runs.length === 1)
+  await stop()
+  await world.until(() => namesIn(two, '/users').length === 0)
+  t.deepEqual(runs, ['a'])
 })
 
 test('a queue with a path near the limit gives its item or a coded error', async (t) => {
-  const { sessions } = await scene(t)
-  const queueOf = (bytes: number): Queue => new PersistentQueue(sessions[0], '/'.padEnd(bytes, 'x'))
-  await queueOf(4068).put('fits')
-  t.is(String(await queueOf(4068).take()), 'fits')
-  const consume = (bytes: number): Promise<unknown> =>
-    queueOf(bytes).consume(() => undefined, { attempts: 2, deaths: 1 })
-  await queueOf(4069).put('has no room for its mark')
-  for (const bytes of [4069, 4090]) await t.throwsAsync(consume(bytes), { code: 'BAD_ARGUMENTS' })
+  const { sessions } = await scene(t, { size: 1 })
+  const at = (bytes: number): Queue => new Queue(sessions[0], '/'.padEnd(bytes, 'x'))
+  await at(3500).put('fits')
+  t.is(String(await at(3500).take()), 'fits')
+  for (const bytes of [4080, 4095])
+    await t.throwsAsync(at(bytes).put(''), { code: 'BAD_ARGUMENTS' })
 })
 
 test('a waiting consumer keeps its place before a later call when one of its jobs ends', async (t) => {

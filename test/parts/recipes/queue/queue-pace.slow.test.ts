@@ -1,46 +1,46 @@
-// `consume` removes an item and locks the next one in one round trip.
+// `consume` removes an item and takes the next one in one round trip.
 import test from 'ava'
-import { acl } from '../../../../lib/index.js'
-import { codeOf, namesIn, scene } from '../support.js'
-import { PersistentQueue } from './item-kinds.js'
+import { Queue } from '../../../../lib/recipes/index.js'
+import { codeOf, scene } from '../support.js'
+import { NONE, putMany, queueOf, work } from './support.js'
 
-test('an item costs one round trip, and begins only when the one before it is gone', async (t) => {
-  const { world, sessions } = await scene(t)
-  const zk = sessions.find((_, index) => index + 1 !== world.leader)!
-  const queue = new PersistentQueue(zk, '/queue')
-  const items = Array.from({ length: 40 }, (_, index) => String(index))
-  const putAt = world.now
-  for (const item of items) await queue.put(item)
-  const consumeAt = world.now
-  const seen: string[] = []
-  const abort = new AbortController()
-  const consumer = (data: Buffer): void => {
-    t.is(namesIn(zk, '/queue/items').length, items.length - seen.length)
-    if (seen.push(String(data)) === items.length) abort.abort('enough')
-  }
-  t.is(await codeOf(queue.consume(consumer, { signal: abort.signal })), 'enough')
-  t.deepEqual(seen, items)
-  t.true(world.now - consumeAt < 1.5 * (consumeAt - putAt))
-})
+for (const key of [undefined, 'k'])
+  test(`an item ${key ? 'with' : 'without'} a key costs one round trip`, async (t) => {
+    const { world, sessions } = await scene(t)
+    const zk = sessions.find((_, index) => index + 1 !== world.leader)!
+    const queue = new Queue(zk, '/queue')
+    const items = Array.from({ length: 40 }, (_, index) => String(index))
+    const putAt = world.now
+    for (const item of items) await queue.put(item, { key })
+    const consumeAt = world.now
+    const seen: string[] = []
+    const abort = new AbortController()
+    const consumer = (data: Buffer): void => {
+      if (seen.push(String(data)) === items.length) abort.abort('enough')
+    }
+    t.is(await codeOf(queue.consume(consumer, { signal: abort.signal })), 'enough')
+    t.deepEqual(seen, items)
+    t.true(world.now - consumeAt < 1.5 * (consumeAt - putAt))
+  })
 
-test('if an item cannot be removed, `consume` rejects, and the next item neither begins nor stays locked', async (t) => {
+test('an item begins only when the one before it is gone', async (t) => {
   const { world, sessions } = await scene(t)
-  const [zk] = sessions
-  const queue = new PersistentQueue(zk, '/queue')
-  for (const item of ['a', 'b']) await queue.put(item)
-  await zk.setACL('/queue/items', acl.readOnly)
-  const seen: string[] = []
-  const consuming = queue.consume((data) => void seen.push(String(data)), { attempts: 2 })
-  t.is(await codeOf(consuming), 'NO_AUTH')
-  await world.advance(100)
-  t.deepEqual([seen, namesIn(zk, '/queue/locks'), namesIn(zk, '/queue/begun')], [['a'], [], []])
+  const queue = queueOf(sessions[0])
+  await putMany(queue, 3)
+  const seen: unknown[] = []
+  work(queue, async () => seen.push(await queueOf(sessions[1]).counts()))
+  await world.until(() => seen.length === 3)
+  t.deepEqual(
+    seen,
+    [2, 1, 0].map((waiting) => ({ ...NONE, waiting, running: 1 })),
+  )
 })
 
 for (const options of [{}, { attempts: 2 }]) {
   test(`an urgent item that a consumer puts without waiting comes next, with ${JSON.stringify(options)}`, async (t) => {
     const { world, sessions } = await scene(t)
     const [zk] = sessions
-    const queue = new PersistentQueue(zk, '/queue')
+    const queue = new Queue(zk, '/queue')
     for (const item of ['a', 'b', 'c']) await queue.put(item)
     const seen: string[] = []
     const consuming = queue.consume((data, { attempt }) => {
@@ -49,7 +49,7 @@ for (const options of [{}, { attempts: 2 }]) {
     }, options)
     await world.advance(200)
     t.deepEqual(seen, ['a1', 'urgent1', 'b1', 'c1'])
-    t.deepEqual([namesIn(zk, '/queue/locks'), namesIn(zk, '/queue/begun')], [[], []])
+    t.deepEqual(await queue.counts(), NONE)
     queue.close()
     t.is(await codeOf(consuming), 'SESSION_CLOSED')
   })
@@ -57,7 +57,7 @@ for (const options of [{}, { attempts: 2 }]) {
 
 test('an item that a consumer requeues without waiting keeps its position', async (t) => {
   const { world, sessions } = await scene(t)
-  const queue = new PersistentQueue(sessions[0], '/queue')
+  const queue = new Queue(sessions[0], '/queue')
   for (const item of ['a', 'b', 'c']) await queue.put(item)
   const first = await queue.takeLocked()
   const seen: string[] = []

@@ -2,8 +2,8 @@
 import test from 'ava'
 import { Queue } from '../../../../lib/recipes/index.js'
 import { warningsLike } from '../../../support.js'
-import { codeOf, namesIn, reasonOf, scene, watchesOf } from '../support.js'
-import { itemNamesIn } from './item-kinds.js'
+import { codeOf, reasonOf, scene, watchesOf } from '../support.js'
+import { NONE, UNUSED_MS, never } from './support.js'
 
 test('items come by priority, then in the order in which they were put', async (t) => {
   const { sessions } = await scene(t)
@@ -16,7 +16,7 @@ test('items come by priority, then in the order in which they were put', async (
   const taken: string[] = []
   while (taken.length < 5) taken.push(String(await queue.take()))
   t.is(taken.join(''), 'abcde')
-  t.deepEqual(itemNamesIn(sessions[0], '/a/queue'), [])
+  t.deepEqual(await queue.counts(), NONE)
   t.is(await codeOf(queue.put('x', { priority: 10_000 })), 'BAD_ARGUMENTS')
 })
 
@@ -43,13 +43,13 @@ test('a locked item stays until it is done, and goes to the next consumer when i
   t.is(String(first.data), 'work')
   const waiting = new Queue(two, '/queue').takeLocked()
   await world.advance(2000)
-  t.is(itemNamesIn(two, '/queue').length, 1)
+  t.deepEqual(await new Queue(two, '/queue').counts(), { ...NONE, running: 1 })
   await world.kill(1)
   const second = await waiting
   t.false(first.held)
   t.true(second.token > first.token)
   await second.done()
-  t.deepEqual([itemNamesIn(two, '/queue'), namesIn(two, '/queue/locks')], [[], []])
+  t.deepEqual(await new Queue(two, '/queue').counts(), NONE)
   t.false(second.held)
   t.like(await reasonOf(second.done()), { code: 'NO_NODE' })
 })
@@ -125,13 +125,14 @@ test('aborted calls lose and lock no item, and a closed queue leaves no watch be
   t.is(await codeOf(locking), 'enough')
   t.is(await codeOf(queue.take({ signal: abort.signal })), 'enough')
   await world.advance(100)
-  t.deepEqual(namesIn(one, '/queue/locks'), [])
+  t.deepEqual(await queue.counts(), { ...NONE, waiting: 1 })
   t.is(String(await queue.take()), 'a')
   const waiting = queue.take()
   await world.advance(100)
   queue.close()
   t.is(await codeOf(waiting), 'SESSION_CLOSED')
   t.is(await codeOf(queue.take()), 'SESSION_CLOSED')
+  await world.advance(UNUSED_MS)
   t.is(watchesOf(one), 0)
 })
 

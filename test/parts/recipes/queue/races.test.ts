@@ -1,30 +1,11 @@
-// `Queue`: calls with ids and keys that meet other calls, and what `cancel` leaves behind.
+// `Queue`: calls with ids and keys that meet other calls.
 import test from 'ava'
-import { Queue } from '../../../../lib/recipes/index.js'
 import type { QueueItem } from '../../../../lib/recipes/index.js'
 import type { Coordinator } from '../../../../lib/index.js'
+import { Queue } from '../../../../lib/recipes/index.js'
 import { simulated } from '../../client/simulated.js'
-import { queueOfKind } from './item-kinds.js'
-
-for (const kind of ['replica', 'client']) {
-  test(`persistent and temporary puts of one ${kind} keep their order without await`, async (t) => {
-    const { client, other } = await simulated(t)
-    const session: Coordinator = kind === 'client' ? client : other
-    for (const order of ['lt', 'tl', 'tlt', 'ltl', 'Tlt', 'Ltl']) {
-      const path = `/${order}`
-      const puts = []
-      for (const [index, letter] of order.split('').entries()) {
-        const queue = queueOfKind(session, path, { temporary: letter.toLowerCase() === 't' })
-        puts.push(queue.put(String(index), { key: 'k' }))
-        // After a capital letter, one of the two folders is known.
-        if (letter < 'a') await puts.at(-1)
-      }
-      await Promise.all(puts)
-      for (const index of puts.keys())
-        t.is(String(await new Queue(other, path).take()), String(index), order)
-    }
-  })
-}
+import { scene } from '../support.js'
+import { ignore, inBoth, never, queueOf, valuesIn, work } from './support.js'
 
 test('an item that has failed is not held any more when cancel removes it', async (t) => {
   const { world, machine, client, other } = await simulated(t)
@@ -42,28 +23,6 @@ test('an item that has failed is not held any more when cancel removes it', asyn
   t.deepEqual([await queue.cancel('a'), failed?.held], [true, false])
 })
 
-test('after a cancel, close leaves no watch', async (t) => {
-  const { world, other } = await simulated(t)
-  const queue = new Queue(other, '/jobs')
-  await queue.put('a', { id: 'a' })
-  await queue.cancel('a')
-  queue.close()
-  await world.advance(100)
-  t.is(other.replica.status().watches, 0)
-})
-
-test('a producer forgets a delayed item that it has cancelled', async (t) => {
-  const { world, machine, client } = await simulated(t)
-  const queue = new Queue(client, '/jobs')
-  await queue.put('a', { id: 'a', delay: 20_000 })
-  await queue.cancel('a')
-  await world.advance(10_000)
-  let sent = ''
-  machine.beforeWrite = (bytes) => (sent += Buffer.from(bytes).toString('latin1'))
-  await world.advance(20_000)
-  t.false(sent.includes('/jobs'))
-})
-
 test('the cancels of a client share round trips, also if the queue has had no consumer', async (t) => {
   const { machine, client } = await simulated(t)
   const queue = new Queue(client, '/jobs')
@@ -73,16 +32,6 @@ test('the cancels of a client share round trips, also if the queue has had no co
   machine.onWrite = () => (chunks += 1)
   t.true((await Promise.all(ids.map((id) => queue.cancel(id)))).every(Boolean))
   t.true(chunks < ids.length, `${chunks} chunks`)
-})
-
-test('cancel removes the delivery record of a process that has died on the item', async (t) => {
-  const { world, client, other } = await simulated(t)
-  const queue = new Queue(client, '/jobs')
-  const name = (await queue.put('a', { id: 'a' }))!.split('/').at(-1)!
-  await other.createPath(`/jobs/begun/${name}@1`, '')
-  t.true(await queue.cancel('a'))
-  await world.advance(100)
-  t.deepEqual((await other.getChildren('/jobs/begun')).children, [])
 })
 
 test('a distant client takes a job beside urgent puts that cannot run', async (t) => {
@@ -98,4 +47,41 @@ test('a distant client takes a job beside urgent puts that cannot run', async (t
     await world.advance(30)
   }
   t.deepEqual(runs, ['ordinary'])
+})
+
+inBoth('a cancelled run frees its id at once, and its key at its end', async (t, scene) => {
+  const { world, queue } = scene
+  await queue.put('old', { id: 'a', key: 'k' })
+  const item = await queue.takeLocked()
+  const { signal } = item
+  t.false(await queue.cancel('a'))
+  t.true(await queue.cancel('a', { running: true }))
+  t.truthy(await queue.put('new', { id: 'a', key: 'k' }))
+  const { runs } = work(queue)
+  await world.advance(2000)
+  t.like(signal.reason, { code: 'JOB_CANCELLED' })
+  t.deepEqual(runs, [])
+  await item.requeue()
+  await world.advance(2000)
+  t.deepEqual(runs, ['new'])
+})
+
+test('a put stays that follows the cancel of a job whose worker has died', async (t) => {
+  const { world, sessions } = await scene(t, { size: 1 })
+  const queue = queueOf(sessions[0])
+  await queue.put('old', { id: 'a' })
+  await queueOf(sessions[1]).takeLocked()
+  await world.expire(sessions[1])
+  await Promise.all([queue.cancel('a'), queue.put('new', { id: 'a' })])
+  t.deepEqual(await valuesIn(queue, 'waiting'), ['new'])
+})
+
+inBoth('a job that is cancelled while it waits for a permit does not start', async (t, scene) => {
+  const { world, queue } = scene
+  for (const id of 'abc') await queue.put(id, { id })
+  const { runs } = work(queue, ignore, { rate: { limit: 1, interval: 900 } })
+  await world.advance(400)
+  t.true(await queue.cancel('b', { running: true }))
+  await world.advance(5000)
+  t.deepEqual(runs, ['a', 'c'])
 })

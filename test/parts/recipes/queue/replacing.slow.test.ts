@@ -10,20 +10,15 @@ const REPLACE = { id: 'a', replace: true }
 const times = <T>(count: number, make: (at: number) => T): T[] =>
   Array.from({ length: count }, (_, at) => make(at))
 
-inBoth(
-  'a burst for one id costs a few writes, and another put passes it',
-  async (t, { queue, zk }) => {
-    await queue.put('first', REPLACE)
-    const before = zk.replica.status().lastZxid
-    let settled = 0
-    const burst = times(1000, (at) => queue.put(String(at), REPLACE).finally(() => settled++))
-    await queue.put('other')
-    t.is(settled, 0)
-    t.is(new Set(await Promise.all(burst)).size, 1)
-    t.true(zk.replica.status().lastZxid - before < 30)
-    t.deepEqual(await valuesIn(queue, 'waiting'), ['999', 'other'])
-  },
-)
+inBoth('a burst for one id costs a few writes', async (t, { queue, zk }) => {
+  await queue.put('first', REPLACE)
+  const before = zk.replica.status().lastZxid
+  const burst = times(1000, (at) => queue.put(String(at), REPLACE))
+  await queue.put('other')
+  t.is(new Set(await Promise.all(burst)).size, 1)
+  t.true(zk.replica.status().lastZxid - before < 30)
+  t.deepEqual(await valuesIn(queue, 'waiting'), ['999', 'other'])
+})
 
 inBoth('puts keep their order behind cancels', async (t, { queue }) => {
   const renew = (data: string) => Promise.all([queue.cancel('a'), queue.put(data, { id: 'a' })])
@@ -43,14 +38,14 @@ inBoth('puts keep their order behind the cancel of a replacement', async (t, { q
   t.deepEqual(await valuesIn(queue, 'waiting'), ['first', 'second'])
 })
 
-inBoth('a put passes replacements between cancels and duplicates', async (t, { queue }) => {
+inBoth('replacements, duplicates and cancels keep their order', async (t, { queue }) => {
   const burst = times(10, () => [
     queue.put('new', REPLACE),
     queue.put('duplicate', { id: 'a' }),
     queue.cancel('a'),
   ])
   await Promise.all([...burst.flat(), queue.put('last', REPLACE), queue.put('other')])
-  t.deepEqual(await valuesIn(queue, 'waiting'), ['other', 'last'])
+  t.deepEqual(await valuesIn(queue, 'waiting'), ['last', 'other'])
 })
 
 test('replacements keep a due time although their clock is wrong', async (t) => {
@@ -67,7 +62,7 @@ test('replacements keep a due time although their clock is wrong', async (t) => 
   }
 })
 
-inBoth('the newest merged replacement that can be stored counts', async (t, { queue }) => {
+inBoth('the newest replacement that can be stored counts', async (t, { queue }) => {
   const stop = new AbortController()
   const puts = [
     queue.put('1', REPLACE),
@@ -133,7 +128,7 @@ inBoth(
   },
 )
 
-test('merged replacements return the paths of their own namespaces', async (t) => {
+test('replacements return the paths of their own namespaces', async (t) => {
   const { other } = await simulated(t)
   await other.create('/app', '')
   const outer = new Queue<Coordinator>(other, '/app/jobs')
@@ -172,7 +167,7 @@ test('a put that almost fills a request also fits behind a replacement with its 
   await t.notThrowsAsync(Promise.all([queue.put('', { ...REPLACE, key: 'k' }), put(bytes - 10)]))
 })
 
-test('a put that is too large rejects behind a merged replacement that is aborted in flight', async (t) => {
+test('a put that is too large rejects behind a replacement that is aborted in flight', async (t) => {
   const { world, other } = await simulated(t)
   for (let abortMs = 0; abortMs < 40; abortMs++) {
     const [queue, stop] = [new Queue(other, `/jobs-${abortMs}`), new AbortController()]
@@ -194,7 +189,7 @@ test('a put that is too large rejects behind a merged replacement that is aborte
   }
 })
 
-test('a client runs an item that was replaced during its run again without a refused lock', async (t) => {
+test('a client runs an item that was replaced during its run again at once', async (t) => {
   const { world, client, machine, other } = await simulated(t)
   machine.distanceMs = 100
   const queue = new Queue(other, '/jobs')
@@ -205,6 +200,5 @@ test('a client runs an item that was replaced during its run again without a ref
   })
   await world.until(() => starts.length === 2)
   const roundTrips = (starts[1]! - starts[0]!) / 200
-  // A refused lock and the backoff after it would add more than four.
   t.true(roundTrips < 11, `${roundTrips} round trips`)
 })

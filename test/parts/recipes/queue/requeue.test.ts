@@ -6,53 +6,41 @@ import type { QueueItem } from '../../../../lib/recipes/index.js'
 import type { RequeueOptions } from '../../../../lib/recipes/queue/options/requeue-options.js'
 import { simulated } from '../../client/simulated.js'
 import { scene } from '../support.js'
-import { PersistentQueue, itemNamesIn, queueOfKind } from './item-kinds.js'
-import { work } from './small-state.js'
-import { withVoters } from './support.js'
+import { NONE, inBoth, queueOf, work } from './support.js'
 
-for (const temporary of [false, true]) {
-  for (const who of ['client', 'other'] as const) {
-    const name = `${who === 'client' ? 'a client' : 'a replica'}${temporary ? ', temporary' : ''}`
-    test(`a delay of requeue lets other items pass, and outlives the session (${name})`, async (t) => {
-      const found = await simulated(t)
-      const { world } = found
-      const [giver, consumer] = [found[who], found[who === 'client' ? 'other' : 'client']]
-      const queue = queueOfKind(giver, '/jobs', { temporary })
-      await queue.put('first', { priority: 1 })
-      await queue.put('second')
-      const item = await queue.takeLocked()
-      const start = world.now
-      await item.requeue({ delay: 5000 })
-      t.false(item.held)
-      await giver.close()
-      const next = new Queue(consumer, '/jobs')
-      t.is(String(await next.take()), 'second')
-      const again = await next.takeLocked()
-      t.is(String(again.data), 'first')
-      t.regex(again.path, /item-0001-/)
-      t.is(Math.floor((world.now - start) / 1000), 5)
-    })
-  }
+for (const who of ['client', 'other'] as const) {
+  const name = who === 'client' ? 'a client' : 'a replica'
+  test(`a delay of requeue lets other items pass, and outlives the session (${name})`, async (t) => {
+    const found = await simulated(t)
+    const { world } = found
+    const [giver, consumer] = [found[who], found[who === 'client' ? 'other' : 'client']]
+    const queue = queueOf(giver)
+    await queue.put('first', { id: 'a', priority: 1 })
+    await queue.put('second')
+    const item = await queue.takeLocked()
+    const start = world.now
+    await item.requeue({ delay: 5000 })
+    t.false(item.held)
+    await giver.close()
+    const next = new Queue(consumer, '/jobs')
+    t.is(String(await next.take()), 'second')
+    const again = await next.takeLocked()
+    t.is(String(again.data), 'first')
+    t.like(await next.get('a'), { priority: 1 })
+    t.is(Math.floor((world.now - start) / 1000), 5)
+  })
 }
 
-test('the process that has deferred an item promotes it, without any consumer', async (t) => {
-  const { world, sessions } = await scene(t)
-  const queue = new Queue(sessions[0], '/jobs')
+test('an item can be deferred after its queue was closed, and becomes due by itself', async (t) => {
+  const { world, sessions } = await scene(t, { size: 1 })
+  const queue = queueOf(sessions[0])
   await queue.put('job')
   const item = await queue.takeLocked()
   queue.close()
   await item.requeue({ delay: 999.5 })
+  t.deepEqual(await queue.counts(), { ...NONE, delayed: 1 })
   await world.advance(2000)
-  t.regex(itemNamesIn(sessions[0], '/jobs').join(), /^item-0100-(?!after)[^,]+$/)
-})
-
-test('a persistent item of an earlier release goes behind new items', async (t) => {
-  const { sessions } = await scene(t)
-  await new PersistentQueue(sessions[0], '/jobs').put('old')
-  const queue = new Queue(sessions[0], '/jobs')
-  await queue.put('new')
-  await (await queue.takeLocked()).requeue({ atEnd: true })
-  t.deepEqual([String(await queue.take()), String(await queue.take())], ['new', 'old'])
+  t.deepEqual(await queue.counts(), { ...NONE, waiting: 1 })
 })
 
 test('a consumer paces each key by a limiter, and delivers each item once', async (t) => {
@@ -73,7 +61,7 @@ test('a consumer paces each key by a limiter, and delivers each item once', asyn
   consuming.catch(() => undefined)
   await world.advance(10_000)
   t.deepEqual(given, ['a 0', 'b 0', 'a 1', 'a 2'])
-  t.deepEqual(itemNamesIn(sessions[0], '/jobs'), [])
+  t.deepEqual(await queue.counts(), NONE)
 })
 
 test('a wrong option of requeue is refused, and the item stays held', async (t) => {
@@ -99,10 +87,9 @@ test('a wrong option of requeue is refused, and the item stays held', async (t) 
 
 test('items with ids can be deferred below a full quota', async (t) => {
   const { world, sessions } = await scene(t)
-  await sessions[0].create('/jobs', '')
-  await sessions[0].setQuota('/jobs', { hardBytes: 100 })
   const queue = new Queue(sessions[0], '/jobs')
   for (let at = 0; at < 10; at++) await queue.put('0123456789', { id: String(at) })
+  await sessions[0].setQuota('/jobs', { hardBytes: 100 })
   let runs = 0
   void queue.consume((_, item) => (++runs <= 3 ? item.requeue({ delay: 1000 }) : undefined))
   await world.advance(5000)
@@ -110,7 +97,7 @@ test('items with ids can be deferred below a full quota', async (t) => {
 })
 
 for (const [name, options] of Object.entries({ 'no id': {}, 'an id': { id: 'a' } })) {
-  withVoters(1)(
+  inBoth(
     `a job with ${name} keeps its data, time and attempts through delays and requeues`,
     async (t, { world, queue, worker }) => {
       const look = async (state: 'delayed' | 'waiting' | 'dead'): Promise<unknown[]> => {
@@ -121,13 +108,13 @@ for (const [name, options] of Object.entries({ 'no id': {}, 'an id': { id: 'a' }
       const [id, createdAt] = await look('delayed')
       const steps = ['fail', { delay: 10_000 }, 'fail', { atEnd: true }, 'fail'] as const
       const runs: unknown[][] = []
-      const job = (data: Buffer, item: QueueItem<Coordinator>): Promise<void> => {
+      const job = (value: string, item: QueueItem<Coordinator>): Promise<void> => {
         const step = steps[runs.length]
-        runs.push([String(data), item.id, item.createdAt.getTime(), item.attempt])
-        data.fill(0)
+        runs.push([value, item.id, item.createdAt.getTime(), item.attempt])
+        item.data.fill(0)
         return typeof step === 'object' ? item.requeue(step) : Promise.reject(new Error('no'))
       }
-      const stop = work(worker, job, { attempts: 3, retryDelay: 100 })
+      const { stop } = work(worker, job, { attempts: 3, retryDelay: 100 })
       await world.advance(5000)
       t.deepEqual(await look('delayed'), [id, createdAt, 1])
       await world.advance(10_000)
@@ -167,7 +154,7 @@ test('a job keeps its crashes when it is postponed, until it is replaced', async
     await world.advance(2000)
     if (id === 'replaced') await queue.put(id, { id, replace: true })
     await crash()
-    const stop = work(queue, (data) => void runs.push(String(data)), { deaths: 2 })
+    const { stop } = work(queue, (value) => runs.push(value), { deaths: 2 })
     await world.advance(15_000)
     await stop()
   }

@@ -1,10 +1,10 @@
 // The retries of `Queue.consume`: delays that grow, and dead letters.
 import test from 'ava'
-import { Queue } from '../../../../lib/recipes/index.js'
 import type { ConsumeOptions, QueueItem } from '../../../../lib/recipes/index.js'
 import type { Session } from '../../../../lib/index.js'
-import { codeOf, namesIn, reasonOf, scene } from '../support.js'
-import { itemNamesIn } from './item-kinds.js'
+import { Queue } from '../../../../lib/recipes/index.js'
+import { codeOf, reasonOf, scene } from '../support.js'
+import { NONE, fail, queueOf } from './support.js'
 
 interface Attempt {
   readonly item: string
@@ -53,7 +53,7 @@ test('after the last attempt an item becomes a dead letter, which can be put bac
   t.deepEqual(await queue.deadLetters(), [])
   for (const item of ['bad 1', 'bad 2']) await queue.put(item, { priority: 7 })
   const attempts = consume(one, { attempts: 2, retryDelay: 100 }, () => world.now)
-  await world.until(() => namesIn(two, '/jobs/dead').length === 2)
+  await world.advance(1000)
   const letters = await queue.deadLetters()
   t.deepEqual(
     letters.map(({ data, error, attempts }) => [String(data), error, attempts]),
@@ -64,7 +64,7 @@ test('after the last attempt an item becomes a dead letter, which can be put bac
   )
   t.true(Math.abs((letters[0]?.time.getTime() ?? 0) - two.clock.wall()) < 5000)
   await world.advance(100)
-  t.deepEqual([itemNamesIn(two, '/jobs'), namesIn(two, '/jobs/locks')], [[], []])
+  t.deepEqual(await queue.counts(), { ...NONE, dead: 2 })
 
   await letters[0]?.delete()
   await letters[1]?.retry()
@@ -90,17 +90,15 @@ test('when the process dies during a delay, the next one waits for the rest of i
   t.is(Math.round(((second[0]?.at ?? 0) - (first[0]?.at ?? 0)) / 1000), 20)
 })
 
-test('a failed item keeps its znodes, so other consumers can take it', async (t) => {
+test('a failed item belongs to no process, so other consumers can take it', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two] = sessions
   await new Queue(two, '/jobs').put('bad')
-  const before = itemNamesIn(two, '/jobs')
   const abort = new AbortController()
   const attempts = consume(one, { attempts: 3, signal: abort.signal }, () => world.now)
   await world.until(() => attempts.length === 1)
   await world.advance(100)
-  t.deepEqual(itemNamesIn(two, '/jobs'), before)
-  t.deepEqual(namesIn(two, '/jobs/locks'), [])
+  t.deepEqual(await queueOf(two).counts(), { ...NONE, delayed: 1 })
   abort.abort('enough')
   t.is(String(await new Queue(two, '/jobs').take()), 'bad')
 })

@@ -116,6 +116,12 @@ export function segmentsIn({ other }: Pick<Scene, 'other'>): string[] {
   return namesIn(other, PATH).filter((name) => name.startsWith('segment-'))
 }
 
+/** Returns the names of the queue's znodes, except those that any running worker has. */
+export function leftoversIn(zk: Session): string[] {
+  const names = [...namesIn(zk, PATH), ...namesIn(zk, `${PATH}/log`)]
+  return names.filter((name) => name !== 'log' && !name.startsWith('owner-'))
+}
+
 /** Returns the function that tells whether the client has received that text since this call. */
 export function spyOn({ machine }: Pick<Scene, 'machine'>, text: string): () => boolean {
   let isSeen = false

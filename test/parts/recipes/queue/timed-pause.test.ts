@@ -3,7 +3,7 @@ import test from 'ava'
 import { Queue } from '../../../../lib/recipes/index.js'
 import { simulated } from '../../client/simulated.js'
 import { codeOf, namesIn, scene, stepClock } from '../support.js'
-import { HOUR_MS, inBoth } from './support.js'
+import { HOUR_MS, PATH, inBoth, leftoversIn } from './support.js'
 
 inBoth(
   'a job that pauses its queue for a while runs again first',
@@ -21,7 +21,7 @@ inBoth(
     await world.advance(500)
     t.deepEqual([runs, await queue.isPaused()], [['a', 'a', 'b'], false])
     await world.advance(20_000)
-    t.deepEqual(namesIn(zk, '/jobs'), [])
+    t.deepEqual(leftoversIn(zk), [])
   },
 )
 
@@ -43,7 +43,7 @@ for (const offsetMs of [-HOUR_MS, HOUR_MS]) {
   })
 }
 
-test('a pause that nobody has deleted is over all the same', async (t) => {
+test('a pause ends without any process', async (t) => {
   const { world, sessions } = await scene(t)
   await new Queue(sessions[1], '/jobs').pause({ duration: 5000 })
   await sessions[1].close()
@@ -104,7 +104,7 @@ test('a client ends a pause that has replaced another while it was cut off', asy
   await new Queue(other, '/jobs').put('a')
   let runs = 0
   void new Queue(client, '/jobs').consume(() => void runs++)
-  await world.until(() => other.existsSync('/jobs/locks/paused-for') === null)
+  await world.advance(2950)
   machine.cut()
   await pauseAndLeave()
   await world.advance(5000)
@@ -134,4 +134,10 @@ test('a pause below a missing chroot rejects', async (t) => {
   const queue = new Queue((await simulated(t, { chroot: '/missing/root' })).client, '/jobs')
   for (const options of [{}, { duration: 1000 }])
     t.is(await codeOf(queue.pause(options)), 'NO_NODE')
+})
+
+inBoth('an empty queue leaves no znode after its pause has ended', async (t, scene) => {
+  await scene.queue.pause({ duration: 15_000 })
+  await scene.world.advance(120_000)
+  t.deepEqual(namesIn(scene.other, PATH), [])
 })
