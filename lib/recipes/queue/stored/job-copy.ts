@@ -38,7 +38,7 @@ export class JobCopy extends LogCopy<JobTable, Result> {
   }
 
   protected beginLoad(): undefined {
-    const order = (this.order = new JobOrder(this.table))
+    const order = (this.order = new JobOrder(this.table, this.order))
     this.table.listener = {
       onChange: (job) => {
         order.update(job)

@@ -16,9 +16,12 @@ export interface Note {
   readonly startedAt?: number | undefined
 }
 
-export function failureNote(error: unknown): string {
+/** @param bytesMax A client may have a low limit for the size of a request. */
+export function failureNote(error: unknown, bytesMax: number = Infinity): string {
   const stack = isError(error) && typeof error.stack === 'string' ? error.stack : undefined
-  return JSON.stringify({ error: explain(error), stack: stack?.slice(0, STACK_LENGTH_MAX) })
+  const text = JSON.stringify({ error: explain(error), stack: stack?.slice(0, STACK_LENGTH_MAX) })
+  if (Buffer.byteLength(text) <= bytesMax) return text
+  return JSON.stringify({ error: explain(error).slice(0, REASON_LENGTH_MAX) })
 }
 
 /** Serializes the result at once, because the program may change it. */

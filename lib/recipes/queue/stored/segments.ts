@@ -20,6 +20,8 @@ import { Slice } from '../table/job.js'
 import type { Job, Segment } from '../table/job.js'
 
 const PREFIX = 'segment-'
+/** Ends with a batch id. The queue's znode may have children of the program too. */
+const NAME = /^segment--?[\da-z]+_[\da-z]+$/
 /** The cache keeps at least the segment that was read last. */
 const CACHED_BYTES_MAX = 1024 * 1024
 /** Unused segments are deleted at once if they take this many bytes, and otherwise periodically. */
@@ -97,9 +99,7 @@ export class Segments {
   async deleteOrphans(fetchUsed: () => Promise<ReadonlyMap<string, Segment>>): Promise<void> {
     const { session, path } = this.#log
     const children = await fetchChildren(session, parentOf(path))
-    const names = children.flatMap((name) =>
-      name.startsWith(PREFIX) ? name.slice(PREFIX.length) : [],
-    )
+    const names = children.flatMap((name) => (NAME.test(name) ? name.slice(PREFIX.length) : []))
     const used = await fetchUsed()
     await this.#delete(names.filter((name) => !used.has(name)))
   }

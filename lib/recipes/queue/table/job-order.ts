@@ -4,18 +4,22 @@
  *
  * A job is *free* if it is waiting, due and the first of its key. Free jobs go by priority and then
  * by their place. A *repeat* keeps its place, so repeats could starve the other jobs. Therefore
- * repeats and first attempts alternate once a first attempt has waited for `STARVING_MS`, and among
- * the repeats, the one that has been due longest goes first.
+ * repeats and first attempts alternate once a first attempt has waited for `STARVING_MS` while
+ * repeats had a third of the runs. Among the repeats, the one that has been due longest goes first.
  */
 import type { JobRecords } from './job-records.js'
 import type { Job } from './job.js'
+import { Rests } from './rests.js'
 import { SortedJobs } from './sorted-jobs.js'
 
 const STARVING_MS = 2000
+/** The greatest `#debt`. */
+const DEBT_MAX = 1000
 /** One call of `advance` frees at most this many jobs, so that the event loop is not blocked. */
 const FREED_MAX = 5000
 
 export class JobOrder {
+  readonly rests: Rests
   readonly #table: JobRecords
   readonly #firstAttempts = new SortedJobs(byPlace)
   readonly #repeats = new SortedJobs(
@@ -27,9 +31,18 @@ export class JobOrder {
   readonly #resting = new SortedJobs((left, right) => restEndOf(left) - restEndOf(right))
   #now = 0
   #wasRepeat = false
+  /** The first attempts that would make up for the latest repeats, which is two for each. */
+  #debt = 0
+  #debtSince = 0
 
-  constructor(table: JobRecords) {
+  /** @param former The order before a reload, which knows what this process has run. */
+  constructor(table: JobRecords, former?: JobOrder) {
     this.#table = table
+    this.rests = former?.rests ?? new Rests()
+    if (former === undefined) return
+    this.#wasRepeat = former.#wasRepeat
+    this.#debt = former.#debt
+    this.#debtSince = former.#debtSince
   }
 
   /** As of the last `advance`. */
@@ -51,7 +64,7 @@ export class JobOrder {
 
   /** Call this after each change of a job. */
   update(job: Job): void {
-    if (job.state === 'running') job.restMs = 0
+    if (job.failures > 0 && !this.#table.has(job)) this.rests.onEnd(job, this.#table.time)
     this.#file(job, job.previous === undefined)
   }
 
@@ -98,6 +111,8 @@ export class JobOrder {
   /** Call this when this process starts a job. */
   onStart(job: Job): void {
     this.#wasRepeat = job.history === 'repeat'
+    if (this.#debt === 0 && this.#wasRepeat) this.#debtSince = this.#dueUpTo
+    this.#debt = this.#wasRepeat ? Math.min(this.#debt + 2, DEBT_MAX) : Math.max(this.#debt - 1, 0)
   }
 
   get #dueUpTo(): number {
@@ -108,7 +123,8 @@ export class JobOrder {
     const [first, repeat] = [this.#firstAttempts.first, this.#repeats.first]
     if (first === undefined) return this.#repeats
     if (repeat === undefined || byPlace(first, repeat) < 0) return this.#firstAttempts
-    const starves = first.priority === repeat.priority && this.#now - first.dueAt >= STARVING_MS
+    const waitedMs = this.#debt > 0 ? this.#now - Math.max(first.dueAt, this.#debtSince) : 0
+    const starves = first.priority === repeat.priority && waitedMs >= STARVING_MS
     return starves && wasRepeat ? this.#firstAttempts : this.#repeats
   }
 
@@ -122,6 +138,7 @@ export class JobOrder {
     if (job.state !== 'waiting' || !this.#table.has(job)) return undefined
     const now = this.#dueUpTo
     if (job.dueAt > now) return this.#delayed
+    job.restMs = job.failures > 0 ? Math.ceil(this.rests.restMsOf(job)) : 0
     if (restEndOf(job) > now) return this.#resting
     if (!isFirstOfKey) return undefined
     return job.history === 'repeat' ? this.#repeats : this.#firstAttempts

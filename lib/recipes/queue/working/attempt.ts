@@ -16,12 +16,15 @@ import type { Job, JobOptions, Run } from '../table/job.js'
 /** The pause after each write of the progress. */
 const PROGRESS_MS = 100
 
+/** The attempts that have reported progress, by their record in this session's table. */
+const reporting = new WeakMap<Job, Attempt>()
+
 /** What an attempt needs of the object that has taken it. */
 export interface Holder {
   /** A session that does not resume. */
   readonly session: Coordinator
   readonly queue: OpenQueue
-  onEnding(attempt: Attempt): void
+  onEnding(attempt: Attempt, command: Command): void
   /** The attempt does nothing more. If the table still has its run, that must be released. */
   onOver(attempt: Attempt): void
 }
@@ -141,6 +144,7 @@ export class Attempt {
   setProgress(text: string): void {
     if (!this.isHeld || this.interruption !== undefined) return
     this.progress = text
+    reporting.set(this.job, this)
     if (this.#progressTimer !== undefined) return
     const { session, queue } = this.holder
     void queue.writes.send(['progress', this.job.number, this.run.id, text])
@@ -160,7 +164,7 @@ export class Attempt {
     this.#state = 'ended'
     const write = this.holder.queue.writes.submit(command, note)
     write.result.then(this.#finish, this.#finish)
-    this.holder.onEnding(this)
+    this.holder.onEnding(this, command)
     return write
   }
 
@@ -183,8 +187,15 @@ export class Attempt {
     const { clock } = this.holder.session
     for (const timer of [this.#keepTimer, this.#progressTimer])
       if (timer !== undefined) clock.clearTimer(timer)
+    if (this.progress !== undefined && reporting.get(this.job) === this) reporting.delete(this.job)
     this.holder.onOver(this)
   }
+}
+
+/** Returns the encoded progress of a running job. Its own session knows that before it is stored. */
+export function progressOf(job: Job): string | undefined {
+  const own = reporting.get(job)
+  return own !== undefined && own.run.id === job.run?.id ? own.progress : job.run?.progress
 }
 
 /** Names a job in messages. There is no such znode. */

@@ -10,7 +10,7 @@
  */
 import { codeOf } from '../../../core/base/kind.js'
 import { withoutContext } from '../../../app/api/caller-context.js'
-import { INTERRUPTED, ignoring } from '../../../app/api/ignored-errors.js'
+import { INTERRUPTED, ignoring, isOneOf } from '../../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import type { TimerHandle } from '../../../app/session/lifecycle/port.js'
 import { supervision } from '../../../app/session/lifecycle/supervision.js'
@@ -20,11 +20,12 @@ import { onAliveChange } from '../../common/session-lifecycle.js'
 import type { JobWrite } from '../stored/job-writes.js'
 import { failureNote } from '../stored/notes.js'
 import type { OpenQueue, QueueListener } from '../stored/open-queue.js'
-import type { Take } from '../table/commands.js'
+import type { Command, Take } from '../table/commands.js'
 import type { JobTable } from '../table/job-table.js'
 import type { Job } from '../table/job.js'
 import { Attempt } from './attempt.js'
 import type { Holder } from './attempt.js'
+import { Contention } from './contention.js'
 import { createOwner, expiryOf, isGone, orphansOf, ownerPath } from './owners.js'
 
 /** With more in one `take`, one process would get all jobs of a short queue. */
@@ -62,6 +63,10 @@ export class Dispatcher implements Holder, QueueListener {
   readonly #attempts = new Map<Attempt, () => void>()
   /** The jobs whose attempts the next batch ends. */
   #ending: Job[] = []
+  /** The attempts whose jobs are returning to their places. No later job may be taken meanwhile. */
+  readonly #returning = new Set<Attempt>()
+  /** Only a client has this. */
+  readonly #contention: Contention | undefined
   #owner: string | undefined
   /** True from the request for a `take` until its jobs have started. */
   #isTaking = false
@@ -79,6 +84,7 @@ export class Dispatcher implements Holder, QueueListener {
   private constructor(session: Coordinator, queue: OpenQueue, forget: () => void) {
     this.session = session
     this.queue = queue
+    this.#contention = session.hasWholeTree ? undefined : new Contention(session)
     const stops = [forget, queue.listen(this), onAliveChange(session, this.#onAliveChange)]
     this.#users = new Users(session, () => {
       for (const stop of stops) stop()
@@ -128,28 +134,32 @@ export class Dispatcher implements Holder, QueueListener {
     if (wants)
       this.#withTable((table) => {
         const now = this.queue.copy.now()
-        const restMs = Math.max(
-          table.pausedUntil - now,
-          this.#restsUntil - this.session.clock.mono(),
-        )
         const { order } = this.queue.copy
         const hasMore = !order.advance(now)
         const mayHaveFree = order.firstPriority < Infinity || this.#ending.some(({ next }) => next)
+        if (!mayHaveFree) this.#contention?.onNoFreeJob()
+        const restMs = Math.max(
+          table.pausedUntil - now,
+          this.#restsUntil - this.session.clock.mono(),
+          (mayHaveFree && this.#contention?.restMs()) || 0,
+        )
         if (restMs > 0) nextAt = now + restMs
         else if (mayHaveFree) withoutContext(() => void this.#take())
         else nextAt = hasMore ? now : order.nextAt
       })
-    if (!this.#isTaking) this.#ending = []
     this.#setTimer(nextAt)
     this.isWaiting = wants && !this.#isTaking
     this.queue.updateUrgency()
   }
 
-  onEnding({ job }: Attempt): void {
-    if (job.next !== undefined) this.#ending.push(job)
+  onEnding(attempt: Attempt, command: Command): void {
+    if (command[0] === 'release' && command[3] === null) this.#returning.add(attempt)
+    else if (attempt.job.next !== undefined) this.#ending.push(attempt.job)
   }
 
   onOver(attempt: Attempt): void {
+    if (this.#ending.length > 0) this.#ending = this.#ending.filter((job) => job !== attempt.job)
+    if (this.#returning.size > 0 && this.#returning.delete(attempt)) this.request()
     const onEnd = this.#attempts.get(attempt)
     if (onEnd === undefined) return
     this.#attempts.delete(attempt)
@@ -158,6 +168,7 @@ export class Dispatcher implements Holder, QueueListener {
   }
 
   get #wanted(): number {
+    if (this.#returning.size > 0) return 0
     let wanted = 0
     for (const { capacity } of this.#receivers) wanted += Math.max(capacity, 0)
     return Math.min(wanted, WANTED_MAX)
@@ -210,9 +221,11 @@ export class Dispatcher implements Holder, QueueListener {
         return offer && takeOf(this.#owner!, offer.wanted, offer.jobs)
       })
       this.#write = write
+      const begunAt = this.#contention ? session.clock.mono() : 0
       const numbers = await write.result
       this.#refusals = 0
       if (offer !== undefined && Array.isArray(numbers)) {
+        this.#contention?.onTake(numbers.length > 0, begunAt)
         this.#adaptSpare(offer.wanted, offer.jobs, numbers)
         await this.#start(numbers, write.batchId, write.zxid)
       }
@@ -231,7 +244,9 @@ export class Dispatcher implements Holder, QueueListener {
     const isFull = codeOf(error) === 'QUOTA_EXCEEDED'
     this.#refusals = isFull && this.#attempts.size === 0 ? this.#refusals + 1 : 0
     this.#restsUntil = this.session.clock.mono() + FULL_MS
-    if (isFull ? this.#refusals > REFUSALS_MAX : codeOf(error) !== 'OUTCOME_UNKNOWN')
+    if (
+      isFull ? this.#refusals > REFUSALS_MAX : !isOneOf(error, 'OUTCOME_UNKNOWN', 'CONNECTION_LOSS')
+    )
       this.#fail(error)
   }
 
@@ -275,7 +290,8 @@ export class Dispatcher implements Holder, QueueListener {
       const isOwned = owner === this.#owner && session.alive
       // Only the result of the batch has shown this process all jobs that were put before it.
       const isOvertaken = queue.copy.order.firstPriority < job.priority
-      if (!receiver || !value || isReplaced || isCancelled || isOvertaken || !isOwned)
+      const isPaused = queue.copy.table.pausedUntil > queue.copy.table.time
+      if (!receiver || !value || isReplaced || isCancelled || isOvertaken || isPaused || !isOwned)
         void queue.writes.send(['release', number, runId, null])
       else receiver.onTaken(this.#begin(job, token, value))
     }
@@ -325,7 +341,6 @@ export class Dispatcher implements Holder, QueueListener {
       endJob()
       endUse()
     })
-    this.queue.copy.order.onStart(job)
     return attempt
   }
 

@@ -2,6 +2,7 @@
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import type { DefaultSession } from '../../../app/session/default-session.js'
 import { dateOf } from '../../common/date.js'
+import { payloadBytesOf } from '../../common/multis.js'
 import { checkRequeue } from '../options/requeue-options.js'
 import type { RequeueOptions } from '../options/requeue-options.js'
 import { failureNote } from '../stored/notes.js'
@@ -184,7 +185,8 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
    */
   async bury(error: unknown): Promise<void> {
     if (this.#hasTimedOut) throw this.#attempt.interruption
-    if (await this.#attempt.bury(failureNote(error))) this.#listener?.onFailed(this, error, true)
+    const note = failureNote(error, payloadBytesOf(this.#attempt.holder.session))
+    if (await this.#attempt.bury(note)) this.#listener?.onFailed(this, error, true)
   }
 
   /** Calls {@link QueueItem.requeue}, for `await using`. Has no effect after `done` or `bury`. */

@@ -1,4 +1,4 @@
-/** Decides when a failed job runs again, and which process should get it. */
+/** Decides when a failed job runs again. */
 import { inSlices } from '../../common/slices.js'
 import { checkCustomDelay } from '../options/retry-options.js'
 import type { RetryRules } from '../options/retry-options.js'
@@ -7,14 +7,6 @@ import type { Fail } from '../table/commands.js'
 import { bytesOf } from './attempt.js'
 import type { Attempt } from './attempt.js'
 import { backoffMs } from '../options/delays.js'
-
-/** After its own failure, a process gives others a head start of this share of the backoff. */
-const HEAD_START_SHARE = 0.1
-const HEAD_START_MS = [10, 250] as const
-/** A process seems broken after this many failures without a success in between. */
-const BROKEN_FAILURES = 3
-/** It then leaves a job to the others for one more backoff, within these bounds. */
-const YIELD_MS = [250, 5000] as const
 
 /** @param onError Gets the error of the program's function `retryDelay`. */
 export function failureOf(
@@ -34,13 +26,6 @@ export function failureOf(
     onError(error)
   }
   return [...start, Math.ceil(backoffMs(delayMs, failures + 1)), delayMs]
-}
-
-/** Keeps a broken process from using up all attempts of a job. */
-export function restMsOf(waitMs: number, failuresInRow: number): number {
-  const isBroken = failuresInRow >= BROKEN_FAILURES
-  const [least, most] = isBroken ? YIELD_MS : HEAD_START_MS
-  return Math.min(Math.max(isBroken ? waitMs : HEAD_START_SHARE * waitMs, least), most)
 }
 
 /** Shortens the backoffs that workers with a longer `retryDelay` have stored. */

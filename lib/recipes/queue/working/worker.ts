@@ -25,7 +25,7 @@ import { crashReason, hasRivals } from './owners.js'
 import { QueueItem } from './queue-item.js'
 import type { AttemptListener } from './queue-item.js'
 import { keepTrimming } from './retention.js'
-import { failureOf, hastenRetries, restMsOf } from './retries.js'
+import { failureOf, hastenRetries } from './retries.js'
 import { runSchedules } from '../schedules/schedule-runner.js'
 
 /** Other processes finish most of the remembered jobs, and this worker does not learn of that. */
@@ -60,7 +60,6 @@ export class Worker implements Receiver {
   /** Jobs that have succeeded here after they were lost, and that another process had by then. */
   readonly #successes = new Map<string, ResultNote | undefined>()
   #running = 0
-  #failuresInRow = 0
   #rivals = { exist: false, until: -Infinity }
   /** These three belong to the present session. */
   #ending = new AbortController()
@@ -175,7 +174,8 @@ export class Worker implements Receiver {
 
   #awaitPermit(attempt: Attempt, throttle: JobThrottle): Promise<boolean> {
     const { copy } = attempt.holder.queue
-    const isWanted = (): boolean => attempt.isHeld && copy.table.pausedUntil <= copy.now()
+    const isWanted = (): boolean =>
+      attempt.isHeld && !attempt.isCancelled && copy.table.pausedUntil <= copy.now()
     return throttle.permit(this.#ending.signal, isWanted).catch(async (error: unknown) => {
       await attempt.release()
       throw error
@@ -193,6 +193,8 @@ export class Worker implements Receiver {
   /** Calls the job's function, and submits its outcome. */
   async #call(attempt: Attempt, item: Item): Promise<{ storing: Promise<unknown> | undefined }> {
     let result: unknown
+    const { copy } = attempt.holder.queue
+    copy.order.onStart(attempt.job)
     attempt.setBusy(true)
     try {
       result = await attempt.holder.session.jobs.call(callJob(this.#plan, attempt, item))
@@ -200,7 +202,7 @@ export class Worker implements Receiver {
       attempt.setBusy(false)
       return { storing: this.#fail(attempt, item, error) }
     }
-    this.#failuresInRow = 0
+    copy.order.rests.onSuccess()
     const { progress, run, holder } = attempt
     const fields = { progress, startedAt: run.startedAt }
     const note =
@@ -258,16 +260,17 @@ export class Worker implements Receiver {
     if (attempt.isLost) return listener?.onFailed(item, error, false)
     // The job has stored an outcome itself.
     if (!attempt.isHeld) return undefined
-    const note = failureNote(error)
-    this.#failuresInRow += 1
+    const { queue } = attempt.holder
+    const note = failureNote(error, payloadBytesOf(queue.session))
     if (item.isLastAttempt) {
+      queue.copy.order.rests.onFailure(attempt.job, undefined, queue.copy.table)
       const isDead = await attempt.bury(note)
       return listener?.onFailed(item, error, isDead)
     }
     const computeDelay = rules.customDelay && (() => rules.customDelay!(item.attempt, error))
     const failure = failureOf(attempt, note, computeDelay, rules, (thrown) => onError(thrown, item))
-    if (this.#hasRivals(attempt.holder.queue))
-      attempt.job.restMs = restMsOf(failure[4], this.#failuresInRow)
+    const backoffMs = this.#hasRivals(queue) ? failure[4] : undefined
+    queue.copy.order.rests.onFailure(attempt.job, backoffMs, queue.copy.table)
     await attempt.end(failure, note).result
     return listener?.onFailed(item, error, false)
   }
