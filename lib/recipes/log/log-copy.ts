@@ -198,6 +198,11 @@ export abstract class LogCopy<Table extends LogTable = LogTable, Result = unknow
     return this.table
   }
 
+  /** True between the slices of a load. */
+  get isLoading(): boolean {
+    return this.#loading !== undefined
+  }
+
   /** True if the table can be read as it is. */
   get isCurrent(): boolean {
     const { scope } = this.log.session

@@ -180,6 +180,12 @@ export class OpenQueue {
     return contents
   }
 
+  /** For the message of a timeout. */
+  readonly awaited = (): string | undefined =>
+    this.copy.isLoading
+      ? 'this process to load the queue (a long one needs a longer timeout)'
+      : undefined
+
   /** @returns The function that removes the listener. */
   listen(listener: QueueListener): () => void {
     this.#listeners.add(listener)

@@ -233,6 +233,7 @@ export class JobTable extends JobRecords {
     job.state = 'waiting'
     job.run = undefined
     if (!isReplaced) return job
+    job.dueAt = Math.max(job.dueAt, this.time)
     job.history = 'repeat'
     this.changed(job)
     return undefined

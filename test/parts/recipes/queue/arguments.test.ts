@@ -7,7 +7,7 @@ import type { Put } from '../../../../lib/recipes/queue/table/commands.js'
 import { checkDefinition } from '../../../../lib/recipes/queue/schedules/schedule-options.js'
 import { Queue } from '../../../../lib/recipes/index.js'
 import { simulated } from '../../client/simulated.js'
-import { fail, never, queueOf } from './support.js'
+import { fail, queueOf } from './support.js'
 
 const DAY_MS = 86_400_000
 const DECADE_MS = 3650 * DAY_MS

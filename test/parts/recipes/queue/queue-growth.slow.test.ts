@@ -5,7 +5,7 @@ import { Queue } from '../../../../lib/recipes/index.js'
 import { IS_THOROUGH } from '../../../thorough.js'
 import { simulated } from '../../client/simulated.js'
 import { countReads, reasonOf, scene } from '../support.js'
-import { putMany, queueOf, work } from './support.js'
+import { putMany, queueOf } from './support.js'
 
 type Work = (queue: Queue<Coordinator>, names: readonly string[]) => Promise<unknown>
 

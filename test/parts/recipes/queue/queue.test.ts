@@ -3,7 +3,7 @@ import test from 'ava'
 import { Queue } from '../../../../lib/recipes/index.js'
 import { warningsLike } from '../../../support.js'
 import { codeOf, reasonOf, scene, watchesOf } from '../support.js'
-import { NONE, UNUSED_MS, never } from './support.js'
+import { NONE, UNUSED_MS } from './support.js'
 
 test('items come by priority, then in the order in which they were put', async (t) => {
   const { sessions } = await scene(t)

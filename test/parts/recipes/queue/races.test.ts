@@ -5,7 +5,7 @@ import type { Coordinator } from '../../../../lib/index.js'
 import { Queue } from '../../../../lib/recipes/index.js'
 import { simulated } from '../../client/simulated.js'
 import { scene } from '../support.js'
-import { ignore, inBoth, never, queueOf, valuesIn, work } from './support.js'
+import { ignore, inBoth, queueOf, valuesIn, work } from './support.js'
 
 test('an item that has failed is not held any more when cancel removes it', async (t) => {
   const { world, machine, client, other } = await simulated(t)

@@ -4,7 +4,7 @@ import type { ConsumeOptions, QueueItem } from '../../../../lib/recipes/index.js
 import type { Session } from '../../../../lib/index.js'
 import { Queue } from '../../../../lib/recipes/index.js'
 import { codeOf, reasonOf, scene } from '../support.js'
-import { NONE, fail, queueOf } from './support.js'
+import { NONE, queueOf } from './support.js'
 
 interface Attempt {
   readonly item: string
