@@ -170,13 +170,16 @@ function changesOf(
     case 'runNow':
       return [{ kind: command[0], id: String(command[1]), result }]
     case 'pause':
-      return [{ kind: 'pause', duration: command[1] ?? undefined }]
+      // A pause of 0 ms only reads the leader's clock.
+      return command[1] === 0 ? [] : [{ kind: 'pause', duration: command[1] ?? undefined }]
     case 'resume':
       return [{ kind: 'resume' }]
     case 'leave':
       return [{ kind: 'leave', owner: command[1] }]
-    case 'complete':
-      return [{ kind: 'complete', ...inRun(command[2], command[3]), kept: keptIn(payload), result }]
+    case 'complete': {
+      const kept = keptIn(command[5] === undefined ? payload : Buffer.from(command[5]))
+      return [{ kind: 'complete', ...inRun(command[2], command[3]), kept, result }]
+    }
     case 'fail':
     case 'bury':
       return [{ kind: command[0], ...inRun(command[2], command[3]) }]
