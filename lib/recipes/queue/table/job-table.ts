@@ -190,8 +190,10 @@ export class JobTable extends JobRecords {
     job.failures = job.crashes = job.retryDelayMs = 0
     job.hasCrashedAlone = false
     if (job.run !== undefined) job.run = { ...job.run, isReplaced: true }
-    if (delayMs !== null && delayMs > 0) this.#moveToEnd(job, delayMs)
-    else if (delayMs !== null || job.history !== 'new') this.#endDelay(job, this.time)
+    // Only a job that awaits the delay of its `put` or `requeue` has no place yet.
+    if (job.queuedAt <= this.time)
+      job.dueAt = delayMs ? this.time + delayMs : Math.min(job.dueAt, this.time)
+    else if (delayMs !== null || job.history !== 'new') this.#moveToEnd(job, delayMs ?? 0)
     this.changed(job)
     return job.number
   }

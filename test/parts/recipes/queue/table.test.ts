@@ -124,6 +124,16 @@ test('a job that is replaced while it runs, runs again with the new value', (t) 
   t.is(table.find('a')?.value?.bytes, 7)
 })
 
+test('a replaced job keeps its place, and only the delay of its put outlasts a replacement', (t) => {
+  const { apply, clock, free } = start()
+  const replace = (id: string, ms: number | null): Command => ['replace', 7, id, null, 1, ms, false]
+  apply(put('a'), put('b'), put('c', null, 20), put('d'))
+  apply(replace('a', 10), replace('b', 10), replace('b', null), replace('c', null))
+  t.is(free(), 'bd')
+  clock.now += 20
+  t.is(free(), 'abdc')
+})
+
 test('a cancelled run frees its id at once, and its key when it ends', (t) => {
   const { apply, table } = start()
   apply(put('a', 'k'), take())
