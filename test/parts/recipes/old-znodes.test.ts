@@ -1,8 +1,7 @@
 // Recipes read the znodes that release 9143eb1 has written.
 import test from 'ava'
-import { schedule } from '../../../lib/recipes/index.js'
-import { namesIn, scene } from './support.js'
-import { PersistentQueue } from './queue/item-kinds.js'
+import { Queue, schedule } from '../../../lib/recipes/index.js'
+import { scene } from './support.js'
 
 test('a queue of the last release keeps its order, its attempts and its dead letters', async (t) => {
   const { world, sessions } = await scene(t)
@@ -12,7 +11,7 @@ test('a queue of the last release keeps its order, its attempts and its dead let
   await zk.create('/jobs/items/item-0001-', 'urgent', { sequential: true })
   const dead = await zk.createPath('/jobs/dead/item-0100-0000000007-4294967300', 'dead')
   await zk.create(`${dead}/failure`, '{"error":"no such address","attempts":3}')
-  const queue = new PersistentQueue(zk, '/jobs')
+  const queue = new Queue(zk, '/jobs')
   const [letter] = await queue.deadLetters()
   t.like(letter, { error: 'no such address', attempts: 3 })
   await letter?.retry()
@@ -21,7 +20,7 @@ test('a queue of the last release keeps its order, its attempts and its dead let
     attempts: 3,
     retryDelay: 0,
   })
-  await world.until(() => namesIn(zk, '/jobs/items').length === 0)
+  await world.until(() => seen.length === 3)
   t.deepEqual(seen, ['urgent 1', 'failed 2', 'dead 1'])
 })
 

@@ -20,16 +20,18 @@ interface Failure {
   /** The job's failures, including this one. */
   readonly count: number
   readonly backoffMs: number
+  readonly row: Set<number>
 }
 
 /** It names jobs by their numbers, because a reload replaces their records. */
 export class Rests {
-  readonly #failedInRow = new Set<number>()
+  /** The first jobs that have failed since the last success. */
+  #row = new Set<number>()
   readonly #failures = new Map<number, Failure>()
   #yieldsUntil = -Infinity
 
   get #isBroken(): boolean {
-    return this.#failedInRow.size === BROKEN_JOBS
+    return this.#row.size === BROKEN_JOBS
   }
 
   /**
@@ -42,16 +44,16 @@ export class Rests {
     backoffMs: number | undefined,
     { jobs }: JobRecords,
   ): void {
-    if (!this.#isBroken) this.#failedInRow.add(number)
+    if (!this.#isBroken) this.#row.add(number)
     if (backoffMs !== undefined)
-      this.#failures.set(number, { createdAt, count: failures + 1, backoffMs })
+      this.#failures.set(number, { createdAt, count: failures + 1, backoffMs, row: this.#row })
     // A reload does not report the jobs that have ended meanwhile.
     if (this.#failures.size > 2 * jobs.size)
       for (const each of this.#failures.keys()) if (!jobs.has(each)) this.#failures.delete(each)
   }
 
   onSuccess(): void {
-    if (this.#failedInRow.size > 0) this.#failedInRow.clear()
+    if (this.#row.size > 0) this.#row = new Set()
   }
 
   /** A broken process keeps yielding while others complete the jobs that have failed in it. */
@@ -64,7 +66,8 @@ export class Rests {
   restMsOf(job: Job): number {
     const failure = this.#lastFailureOf(job)
     if (failure === undefined) return 0
-    if (!this.#isBroken) return within(HEAD_START_SHARE * failure.backoffMs, HEAD_START_MS)
+    if (!this.#isBroken || failure.row !== this.#row)
+      return within(HEAD_START_SHARE * failure.backoffMs, HEAD_START_MS)
     return Math.max(within(failure.backoffMs, YIELD_MS), this.#yieldsUntil - job.dueAt)
   }
 

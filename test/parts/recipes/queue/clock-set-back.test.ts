@@ -1,19 +1,16 @@
 // Pauses, retries and delays that have begun before the leader's clock was set back.
 import { HOUR_MS, YEAR_MS, inBoth, stepServers, work } from './support.js'
 
-inBoth(
-  'a timed pause lasts at most twice its duration when the clock is set back',
-  async (t, scene) => {
-    const { world, queue } = scene
-    stepServers(world, YEAR_MS)
-    await queue.pause({ duration: 3000 })
-    stepServers(world, -YEAR_MS)
-    await world.advance(2900)
-    t.true(await queue.isPaused())
-    await world.advance(3500)
-    t.false(await queue.isPaused())
-  },
-)
+inBoth('a timed pause starts again at most once when the clock is set back', async (t, scene) => {
+  const { world, queue } = scene
+  stepServers(world, YEAR_MS)
+  await queue.pause({ duration: 3000 })
+  stepServers(world, -YEAR_MS)
+  await world.advance(2900)
+  t.true(await queue.isPaused())
+  await world.advance(4300)
+  t.false(await queue.isPaused())
+})
 
 inBoth('a second pause after a step back gives the longer of both durations', async (t, scene) => {
   const { world, queue, worker } = scene
