@@ -216,7 +216,8 @@ export class Progress {
       const mayAlternate = mayStarve && (job.isWritten || started.isWritten)
       const waitedMs = this.#at - Math.max(job.freeAt, this.#calmAt)
       ensure(
-        waitedMs <= this.#timing.lagMs || (mayAlternate && job.item.priority === priority),
+        waitedMs <= this.#timing.lagMs ||
+          (mayAlternate && job.item.priority === priority),
         () =>
           `order: ${data} has started before ${job.item.data}, which has been ready for ${Math.round(waitedMs)} ms`,
       )

@@ -152,7 +152,8 @@ function listedProblem(listed: Listed, versions: Item[], span: Span): string | u
     return isKept ? undefined : `the model has ${show(own.at(-1))}`
   }
   // The job of a crashed process shows no progress.
-  const mayLack = listed.progress === undefined && state === 'waiting'
+  const mayLack =
+    listed.progress === undefined && state === 'waiting'
   if (!mayLack && !own.some(({ progress }) => progress === listed.progress))
     return `the model has the progress ${show(own.map(({ progress }) => progress))}`
   if (!unchangedIn(span).includes(item)) return undefined
