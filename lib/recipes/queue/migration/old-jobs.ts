@@ -79,7 +79,7 @@ export function parcelOfItem(item: Item, assumed: Assumptions): Parcel {
     changedAt: failures + crashes > 0 ? stat.mtime : undefined,
     failures: failures || undefined,
     crashes: crashes || undefined,
-    hasCrashedAlone: last === 'alone' || undefined,
+    crash: last === 'alone' ? { startedAt: 0, survivals: 0, stage: last } : undefined,
     retryDelayMs,
     history: written + count > 0 ? 'repeat' : hasStarted ? 'started' : undefined,
   }

@@ -52,7 +52,6 @@ export class JobCopy extends LogCopy<JobTable, Result> {
     checkVersion(head.version)
     super.loadHead(head)
     this.table.lastNumber = head.lastNumber
-    this.table.lastCrashAt = head.lastCrashAt
   }
 
   protected loadRows(rows: readonly Row[]): void {

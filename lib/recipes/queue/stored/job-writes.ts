@@ -28,6 +28,8 @@ const FREEING = new Set<Command[0]>([
   'complete',
   'fail',
   'expire',
+  'backOff',
+  'excuse',
   'bury',
   'release',
   'leave',

@@ -37,6 +37,9 @@ import { Segments } from './segments.js'
 /** A session keeps its copy this long after its last use, and a large one longer. */
 const UNUSED_MS = 30_000
 
+/** Begins the names of the owners' ephemerals in the log (../working/owners.ts). */
+export const OWNER_PREFIX = 'owner-'
+
 /** Keeps the queue open. */
 export interface QueueListener {
   /** Called in a microtask after batches were applied, after a load, and periodically. */
@@ -64,6 +67,8 @@ export class OpenQueue {
   readonly segments: Segments
   /** A caller that comes back after longer intervals raises this. */
   unusedMs: number = UNUSED_MS
+  /** Grows when the ephemeral of an owner is deleted. */
+  ownersGone = 0
   readonly #compactor: Compactor
   readonly #gate: ConversionGate
   readonly #listeners = new Set<QueueListener>()
@@ -211,9 +216,11 @@ export class OpenQueue {
     copy.onUnused = (segment) => {
       if (this.segments.onUnused(segment)) microtask(() => void this.segments.deleteUnused())
     }
+    const ownerPrefix = joinPath(log.path, OWNER_PREFIX)
     const stop = persistentWatch(session, log.path, 'atomicSubtree', {
       onEvent: (event) => {
         copy.onEvent(event)
+        if (event.type === 'NodeDeleted' && event.path.startsWith(ownerPrefix)) this.ownersGone += 1
         this.#updateSoon()
       },
       onState: () => {

@@ -20,7 +20,7 @@ export interface PortableJob {
   readonly changedAt?: number | undefined
   readonly failures?: number | undefined
   readonly crashes?: number | undefined
-  readonly hasCrashedAlone?: boolean | undefined
+  readonly crash?: Job['crash']
   readonly retryDelayMs?: number | undefined
   readonly history?: Job['history'] | undefined
   readonly options?: JobOptions | undefined
@@ -54,7 +54,7 @@ export function adopt(portable: PortableJob, number: number, { time, shiftMs }: 
   job.changedAt = changedAt
   job.failures = portable.failures ?? 0
   job.crashes = portable.crashes ?? 0
-  job.hasCrashedAlone = portable.hasCrashedAlone ?? false
+  job.crash = portable.crash
   job.retryDelayMs = portable.retryDelayMs ?? 0
   job.history = portable.history ?? 'new'
   job.options = portable.options
@@ -77,7 +77,7 @@ export function portableOf(job: Job, { time, shiftMs }: LogTable): PortableJob {
     changedAt: job.changedAt || undefined,
     failures: job.failures || undefined,
     crashes: job.crashes || undefined,
-    hasCrashedAlone: job.hasCrashedAlone || undefined,
+    crash: job.crash,
     retryDelayMs: job.retryDelayMs || undefined,
     history: history === 'new' ? undefined : history,
     options,

@@ -70,14 +70,14 @@ export type Fail = readonly [
   retryDelayMs: number,
 ]
 
-/** Returns the job to its place, with one more crash. */
-export type Expire = readonly [
-  kind: 'expire',
+/** Returns the job to its place, with a verdict on its last crash. */
+export type BackOff = readonly [
+  kind: 'backOff',
   bytes: number,
   job: number,
   run: string,
   backoffMs: number,
-  wasAlone: boolean,
+  isOpen: boolean,
 ]
 
 /** Removes the oldest ended jobs beyond these bounds, and at most `limit`. Returns their number. */
@@ -104,12 +104,18 @@ export type Command =
   | Take
   | Complete
   | Fail
-  | Expire
+  | BackOff
   | Trim
   /** Makes the job a dead letter, with one more failure. */
   | readonly [kind: 'bury', bytes: number, job: number, run: string]
   /** Returns the job to its place or, with a delay, to the end of its priority. */
   | readonly [kind: 'release', job: number, run: string, delayMs: number | null]
+  /** Returns the job to its place, with one more crash. */
+  | readonly [kind: 'expire', job: number, run: string]
+  /** Notes that the process has lived on after it lost that run. */
+  | readonly [kind: 'survive', job: number, run: string, version: string]
+  /** Sets `isExcused` in the present runs of that owner. */
+  | readonly [kind: 'excuse', owner: string]
   /** Releases all jobs of that owner. */
   | readonly [kind: 'leave', owner: string]
   | readonly [kind: 'progress', job: number, run: string, text: string]

@@ -23,7 +23,6 @@ export type Row =
 export interface Head {
   readonly version: number
   readonly lastNumber: number
-  readonly lastCrashAt: number
 }
 
 /** Learns of the changes. It must not change a stored field. */
@@ -51,8 +50,6 @@ export class JobRecords implements LogTable {
   pausedUntil = 0
   /** The counter for the numbers and turns of jobs. */
   lastNumber = 0
-  /** When the last crash of any job was counted, by the leader's wall clock. */
-  lastCrashAt = 0
   listener: TableListener | undefined
   /** The waiting and running jobs that have an id. */
   protected readonly byId: Map<string, Job> = new Map()
@@ -84,8 +81,7 @@ export class JobRecords implements LogTable {
       for (const { name, bytes, writtenAt } of segments) yield ['segment', name, bytes, writtenAt]
       for (const job of jobs) yield saved.get(job) ?? fieldsOf(job)
     }
-    const { lastNumber, lastCrashAt } = this
-    const head: Head = { version: VERSION, lastNumber, lastCrashAt }
+    const head: Head = { version: VERSION, lastNumber: this.lastNumber }
     return { rows: rows(), head, close: () => (this.#saved = undefined) }
   }
 

@@ -8,11 +8,11 @@ import { advanceTime } from '../../log/log-table.js'
 import { adopt } from './adoption.js'
 import type { Adoption } from './adoption.js'
 import { checkVersion } from './commands.js'
-import type { Command, Complete, Expire, Fail, Put, Replace, Result } from './commands.js'
+import type { BackOff, Command, Complete, Fail, Put, Replace, Result } from './commands.js'
 import type { StoredCommands, Take, Target, Trim } from './commands.js'
 import { JobRecords } from './job-records.js'
 import { Job, Segment, Slice } from './job.js'
-import type { Run } from './job.js'
+import type { Crash, Run } from './job.js'
 
 export class JobTable extends JobRecords {
   /** Grows when a run is ended or cancelled by somebody else than its owner. It is not stored. */
@@ -37,7 +37,7 @@ export class JobTable extends JobRecords {
     advanceTime(this, wall)
     if (this.pausedUntil <= this.time) this.pausedUntil = 0
     // An empty table has no checkpoint, so nothing that it remembers may decide a later batch.
-    if (this.jobs.size === 0) this.lastNumber = this.lastCrashAt = 0
+    if (this.jobs.size === 0) this.lastNumber = 0
     const header = stored[0]
     const commands = stored.slice(1) as Command[]
     if (header !== undefined) checkVersion(header[0])
@@ -73,7 +73,15 @@ export class JobTable extends JobRecords {
       case 'fail':
         return this.#fail(command, this.#slice(command[1]))
       case 'expire':
-        return this.#expire(command, this.#slice(command[1]))
+        return this.#expire(command[1], command[2])
+      case 'backOff':
+        return this.#judge(command, this.#slice(command[1]))
+      case 'survive':
+        return this.#survive(command[1], command[2], command[3])
+      case 'excuse':
+        for (const job of this.running)
+          if (job.run!.owner === command[1]) this.#changeRun(job, { isExcused: true })
+        return true
       case 'bury':
         return this.#bury(command[2], command[3], this.#slice(command[1]))
       case 'release':
@@ -188,7 +196,7 @@ export class JobTable extends JobRecords {
     job.options = options
     job.changedAt = this.#wall
     job.failures = job.crashes = job.retryDelayMs = 0
-    job.hasCrashedAlone = false
+    job.crash = undefined
     if (job.run !== undefined) job.run = { ...job.run, isReplaced: true }
     // Only a job that awaits the delay of its `put` or `requeue` has no place yet.
     if (job.queuedAt <= this.time)
@@ -258,24 +266,44 @@ export class JobTable extends JobRecords {
     if (job === undefined) return false
     this.#record(job, note)
     job.failures += 1
-    job.hasCrashedAlone = false
     this.#backOff(job, backoffMs, retryDelayMs)
     return true
   }
 
-  #expire([, , number, run, backoffMs, wasAlone]: Expire, note: Slice | undefined): boolean {
-    if (this.#inRun(number, run) === undefined) return false
+  /** The version stays, so that a process that was only blocked can still complete the job. */
+  #expire(number: number, runId: string): boolean {
+    const run = this.#inRun(number, runId)?.run
+    if (run === undefined) return false
     this.interruptions += 1
-    this.lastCrashAt = this.#wall
+    const job = this.#endRun(number, runId)
+    if (job === undefined) return false
+    const survivals = (job.crash?.survivals ?? 0) + Number(run.hasSurvived === true)
+    job.crashes += 1
+    job.crash = { startedAt: run.startedAt, survivals, stage: 'new' }
+    this.#backOff(job, 0, 0)
+    return true
+  }
+
+  #judge([, , number, run, backoffMs, isOpen]: BackOff, note: Slice | undefined): boolean {
     const job = this.#endRun(number, run)
     if (job === undefined) return false
-    // The version stays, so that a process that was only blocked can still complete the job.
-    if (note !== undefined) this.setSlice(job, 'note', note)
-    job.changedAt = this.#wall
-    job.crashes += 1
-    job.hasCrashedAlone = wasAlone
+    this.setSlice(job, 'note', note)
+    this.#changeCrash(job, { stage: isOpen ? 'open' : 'closed' })
     this.#backOff(job, backoffMs, 0)
     return true
+  }
+
+  #survive(number: number, run: string, version: string): boolean {
+    if (this.#changeRun(this.#inRun(number, run), { hasSurvived: true })) return true
+    const job = this.#inVersion(number, version)
+    if (job?.crash === undefined || job.crash.survivals === job.crashes) return false
+    this.#changeCrash(job, { survivals: job.crash.survivals + 1 })
+    return true
+  }
+
+  #changeCrash(job: Job, change: Partial<Crash>): void {
+    this.beforeChange(job)
+    job.crash &&= { ...job.crash, ...change }
   }
 
   #bury(number: number, run: string, note: Slice | undefined): boolean {
@@ -324,7 +352,7 @@ export class JobTable extends JobRecords {
 
   #hasten(job: Job | undefined, byMs: number, retryDelayMs: number): boolean {
     if (job?.state !== 'waiting' || job.dueAt <= this.time) return false
-    this.beforeChange(job)
+    this.#changeCrash(job, { stage: 'closed' })
     this.#endDelay(job, Math.max(job.dueAt - byMs, this.time))
     job.retryDelayMs = retryDelayMs
     this.changed(job)

@@ -50,8 +50,25 @@ export interface Run {
   readonly isReplaced?: true
   /** The job is gone for its callers. Its record only holds up its key until the attempt ends. */
   readonly isCancelled?: true
+  /** The owner is ending in an orderly way, so its end is no crash. */
+  readonly isExcused?: true
+  /** The process has lost the job, and has lived on. */
+  readonly hasSurvived?: true
   /** The encoded value of `item.progress`. */
   readonly progress?: string
+}
+
+/** A job's last crash. */
+export interface Crash {
+  /** That of the interrupted run. */
+  readonly startedAt: number
+  /** The number of all the job's crashes that were only expiries of a process that lived on. */
+  readonly survivals: number
+  /**
+   * How far workers have judged it (../working/crashes.ts). `alone` is like `new`, but no other job
+   * can have been the cause. Only jobs that were converted from znodes have it.
+   */
+  readonly stage: 'new' | 'alone' | 'open' | 'closed'
 }
 
 /** Times are on the scale of `LogTable.time`, unless they are said to be by the wall clock. */
@@ -78,9 +95,8 @@ export class Job {
   run: Run | undefined
   failures = 0
   crashes = 0
-  /** True if no other job can have caused the last crash. */
-  hasCrashedAlone = false
-  /** The time of the last failure, crash or replacement, or of the end, by the leader's clock. */
+  crash: Crash | undefined
+  /** The time of the last failure or replacement, or of the end, by the leader's clock. */
   changedAt = 0
   /** The worker's `retryDelay` if that has decided `dueAt`, and otherwise 0. */
   retryDelayMs = 0
@@ -120,7 +136,7 @@ const RARE_FIELDS = [
   'run',
   'failures',
   'crashes',
-  'hasCrashedAlone',
+  'crash',
   'changedAt',
   'retryDelayMs',
   'history',

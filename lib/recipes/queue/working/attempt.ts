@@ -4,6 +4,7 @@
  */
 import { ZooKeeperError } from '../../../core/protocol/zookeeper-error.js'
 import { CallerContext } from '../../../app/api/caller-context.js'
+import { handledElsewhere } from '../../../app/api/ignored-errors.js'
 import { refusalError } from '../../../app/api/refusal.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import type { TimerHandle } from '../../../app/session/lifecycle/port.js'
@@ -12,6 +13,7 @@ import type { JobWrite } from '../stored/job-writes.js'
 import type { OpenQueue } from '../stored/open-queue.js'
 import type { Command } from '../table/commands.js'
 import type { Job, JobOptions, Run } from '../table/job.js'
+import { Suspects } from './suspects.js'
 
 /** The pause after each write of the progress. */
 const PROGRESS_MS = 100
@@ -46,6 +48,8 @@ export class Attempt {
   /** Why the work should stop, although the job is still held. */
   interruption: unknown
   isCancelled = false
+  /** True if the job has been lost with the session's lease. */
+  hasLapsed = false
   /** True if the job has been lost because the thread was blocked. */
   wasBlocked = false
   /** True if the program could have learned of a loss. */
@@ -130,7 +134,8 @@ export class Attempt {
     if (this.#state !== 'held') return
     const { session } = this.holder
     this.#state = 'lost'
-    this.wasBlocked = !session.alive && session.scope.wasBlocked
+    this.hasLapsed = !session.alive
+    this.wasBlocked = this.hasLapsed && session.scope.wasBlocked
     this.#lossReason = session.endReason ?? lossOf(this.path, isGone && session.alive)
     if (!this.#isBusy || isGone || session.endReason !== undefined) this.#finish()
     else this.#keepTimer = session.clock.setTimer(keepMsOf(session), () => this.#finish())
@@ -165,6 +170,17 @@ export class Attempt {
     const write = this.holder.queue.writes.submit(command, note)
     write.result.then(this.#finish, this.#finish)
     this.holder.onEnding(this, command)
+    return write
+  }
+
+  /** Ends the attempt with a success, which clears the job of the suspicion of crashes. */
+  succeed(note: string | undefined): JobWrite {
+    const { job, holder } = this
+    const write = this.end(this.completion(note), note)
+    if (job.crashes > 0)
+      write.result.then((isDone) => {
+        if (isDone === true) new Suspects(holder.queue.session, holder.queue.path).clear(job)
+      }, handledElsewhere)
     return write
   }
 

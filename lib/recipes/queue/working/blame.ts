@@ -21,8 +21,6 @@ const GROWING_CRASHES_MAX = 12
 export interface Crashes {
   /** At least 1. */
   readonly count: number
-  /** The time of the last crash, or at which a worker has noticed it. */
-  readonly lastAt: number
   /** False only if no other job can have caused the last crash. */
   readonly hasOtherSuspects: boolean
   /** An integer that differs between jobs, and stays the same for one job. */
@@ -30,16 +28,16 @@ export interface Crashes {
 }
 
 /**
- * Returns the time from which the job may run again, or `'dead'` if it becomes a dead letter.
+ * Returns the job's backoff in ms, or `'dead'` if it becomes a dead letter.
  *
  * @param deaths The worker's option of that name.
  */
 export function afterCrash(
-  { count, lastAt, hasOtherSuspects, seed }: Crashes,
+  { count, hasOtherSuspects, seed }: Crashes,
   deaths: number,
 ): number | 'dead' {
   if (count >= deaths && !hasOtherSuspects) return 'dead'
-  if (count < 2 || deaths === Infinity) return lastAt
+  if (count < 2 || deaths === Infinity) return 0
   const leastMs = BACKOFF_MS_MIN * GROWTH ** (Math.min(count, GROWING_CRASHES_MAX) - 2)
-  return lastAt + new Random(seed).fork(String(count)).range(leastMs, GROWTH * leastMs)
+  return new Random(seed).fork(String(count)).range(leastMs, GROWTH * leastMs)
 }

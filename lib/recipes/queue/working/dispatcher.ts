@@ -10,11 +10,10 @@
  */
 import { codeOf } from '../../../core/base/kind.js'
 import { withoutContext } from '../../../app/api/caller-context.js'
-import { INTERRUPTED, ignoring, isOneOf } from '../../../app/api/ignored-errors.js'
+import { isOneOf } from '../../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import type { TimerHandle } from '../../../app/session/lifecycle/port.js'
 import { supervision } from '../../../app/session/lifecycle/supervision.js'
-import { deleteOwn } from '../../common/contender-znodes.js'
 import { Users, perPath } from '../../common/per-path.js'
 import { onAliveChange } from '../../common/session-lifecycle.js'
 import type { JobWrite } from '../stored/job-writes.js'
@@ -26,7 +25,7 @@ import type { Job } from '../table/job.js'
 import { Attempt } from './attempt.js'
 import type { Holder } from './attempt.js'
 import { Contention } from './contention.js'
-import { createOwner, expiryOf, isGone, orphansOf, ownerPath } from './owners.js'
+import { OrphanSweep, createOwner, deleteOwner, forgetOwner, isGone } from './owners.js'
 
 /** With more in one `take`, one process would get all jobs of a short queue. */
 const WANTED_MAX = 100
@@ -34,7 +33,7 @@ const SPARE_MAX = 400
 /** The factor by which the number of spare jobs shrinks after a `take` that has needed none. */
 const SPARE_DECAY = 0.9
 const REVIEW_MS = 500
-/** An owner stays this long after its last use, because its successor would cost a write. */
+/** The owner of single takes stays this long after its last use, to save its successor's write. */
 const LINGER_MS = 5000
 /** While a job is delayed, the leader's clock is read this often, because it may be adjusted. */
 const CLOCK_MS = 30_000
@@ -46,8 +45,6 @@ const REFUSALS_MAX = 20
 export interface Receiver {
   /** The number of jobs that it could start now. */
   readonly capacity: number
-  /** The crashes after which it may give a job up. With 1, it does so whatever was the cause. */
-  readonly deaths: number
   onTaken(attempt: Attempt): void
   /** No job can be taken, or the session has ended. */
   onError(error: unknown): void
@@ -57,6 +54,8 @@ export class Dispatcher implements Holder, QueueListener {
   readonly session: Coordinator
   readonly queue: OpenQueue
   isWaiting = false
+  readonly #isConsumer: boolean
+  readonly #sweep: OrphanSweep
   readonly #users: Users
   readonly #receivers = new Set<Receiver>()
   /** The attempts whose runs must not be released, each with the function to call at its end. */
@@ -81,27 +80,42 @@ export class Dispatcher implements Holder, QueueListener {
   /** What the attempts were last compared with. */
   #checked: { readonly table: JobTable; readonly interruptions: number } | undefined
 
-  private constructor(session: Coordinator, queue: OpenQueue, forget: () => void) {
+  private constructor(
+    session: Coordinator,
+    queue: OpenQueue,
+    isConsumer: boolean,
+    forget: () => void,
+  ) {
     this.session = session
     this.queue = queue
+    this.#isConsumer = isConsumer
+    this.#sweep = new OrphanSweep(session, queue, isConsumer)
     this.#contention = session.hasWholeTree ? undefined : new Contention(session)
     const stops = [forget, queue.listen(this), onAliveChange(session, this.#onAliveChange)]
     this.#users = new Users(session, () => {
       for (const stop of stops) stop()
       this.#setTimer(Infinity)
       if (this.#owner === undefined || session.endReason !== undefined) return
-      this.#leave()
-      deleteOwn(session, ownerPath(queue.log, this.#owner)).catch(
-        ignoring('delete the owner of jobs', 'NO_AUTH', INTERRUPTED),
+      // A drain would wait for this write, also without a leader.
+      if (
+        !session.draining ||
+        [...queue.copy.table.running].some(({ run }) => run!.owner === this.#owner)
       )
+        this.#tell('leave')
+      deleteOwner(session, queue, this.#owner)
     })
-    this.#users.lingerMs = LINGER_MS
+    if (!isConsumer) this.#users.lingerMs = LINGER_MS
   }
 
-  /** @param session The present session of the queue's own. */
-  static of(session: Coordinator, queue: OpenQueue): Dispatcher {
-    return perPath(session, Dispatcher, 'namespace').ensure(queue.path, (forget) =>
-      withoutContext(() => new Dispatcher(session, queue, forget)),
+  /**
+   * @param session The present session of the queue's own.
+   * @param isConsumer False for `take` and `takeLocked`, whose crashes do not count.
+   */
+  static of(session: Coordinator, queue: OpenQueue, isConsumer: boolean): Dispatcher {
+    return perPath(session, Dispatcher, 'namespace').ensure(
+      queue.path,
+      (forget) => withoutContext(() => new Dispatcher(session, queue, isConsumer, forget)),
+      String(isConsumer),
     )
   }
 
@@ -121,7 +135,8 @@ export class Dispatcher implements Holder, QueueListener {
   onUpdate(): void {
     this.#withTable((table) => {
       this.#checkAttempts(table)
-      if (this.session.clock.mono() - this.#reviewedAt >= REVIEW_MS) this.#review(table)
+      if (this.#sweep.isDue || this.session.clock.mono() - this.#reviewedAt >= REVIEW_MS)
+        this.#review(table)
     })
     this.request()
   }
@@ -210,10 +225,10 @@ export class Dispatcher implements Holder, QueueListener {
     const { session, queue } = this
     this.#isTaking = true
     const endUse = this.#users.add()
-    const endJob = session.jobs.begin({ name: `a take from ${queue.path}`, onClose: this.#onClose })
+    const endJob = session.jobs.begin({ name: `a take from ${queue.path}`, onClose: this.onClose })
     try {
       this.#checkOwner()
-      this.#owner ??= await createOwner(session, queue.log)
+      this.#owner ??= await createOwner(session, queue, this.#isConsumer)
       let offer: { readonly wanted: number; readonly jobs: readonly Job[] } | undefined
       const write = queue.writes.submit(() => {
         // This must be the test of `request`, or the two would call each other without end.
@@ -335,7 +350,7 @@ export class Dispatcher implements Holder, QueueListener {
     const endUse = this.#users.add()
     const endJob = this.session.jobs.begin({
       name: `the item ${attempt.path}`,
-      onClose: this.#onClose,
+      onClose: this.onClose,
     })
     this.#attempts.set(attempt, () => {
       endJob()
@@ -358,6 +373,7 @@ export class Dispatcher implements Holder, QueueListener {
   /** Somebody may have deleted the queue's znodes. */
   #checkOwner(): void {
     if (this.#owner === undefined || !isGone(this.queue.log, this.#owner)) return
+    forgetOwner(this.session, this.queue.path, this.#owner)
     this.#owner = undefined
     for (const attempt of Array.from(this.#attempts.keys())) attempt.lose(true)
   }
@@ -367,11 +383,7 @@ export class Dispatcher implements Holder, QueueListener {
     if (!session.alive) return
     this.#reviewedAt = session.clock.mono()
     this.#checkOwner()
-    if (this.#receivers.size > 0) {
-      const deaths = Math.max(...Array.from(this.#receivers, (receiver) => receiver.deaths))
-      for (const job of orphansOf(queue.log, table))
-        void queue.writes.send(...expiryOf(table, job, deaths))
-    }
+    if (this.#receivers.size > 0) this.#sweep.check(table)
     const held = new Set(
       Array.from(this.#attempts.keys(), ({ job, run }) => `${job.number} ${run.id}`),
     )
@@ -394,14 +406,20 @@ export class Dispatcher implements Holder, QueueListener {
     this.#users.end()
   }
 
-  /** An orderly end is no crash, except at a worker's memory limit. */
-  readonly #onClose = (): void => {
-    if (this.#owner !== undefined && supervision()?.blamesJobs !== true) this.#leave()
+  /**
+   * An orderly end is no crash, except at a worker's memory limit. The jobs keep their owner until
+   * the session ends, because their functions may still run.
+   */
+  readonly onClose = (): void => {
+    if (this.#owner !== undefined && supervision()?.blamesJobs !== true) {
+      if (this.#isTaking || this.#attempts.size > 0) this.#tell('excuse')
+      forgetOwner(this.session, this.queue.path, this.#owner)
+    }
     this.#owner = undefined
   }
 
-  #leave(): void {
-    void this.queue.writes.send(['leave', this.#owner!])
+  #tell(kind: 'leave' | 'excuse'): void {
+    void this.queue.writes.send([kind, this.#owner!])
     this.queue.writes.sendAll()
   }
 }

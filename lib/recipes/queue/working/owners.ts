@@ -1,27 +1,30 @@
 /**
  * The *owner* of a running job is a session that takes jobs. It has an ephemeral among the znodes
  * of the log, so a process sees both at one point in time. No name is used twice, and the ephemeral
- * is created before the owner's first job is taken. So a running job without it has lost its owner
- * for good, and any worker may log that as a crash.
+ * is created before the owner's first job is taken. So a running job without it, an *orphan*, has
+ * lost its owner for good, and any worker may log that as a crash.
  */
 import { joinPath } from '../../../core/protocol/path.js'
+import { INTERRUPTED, ignore, ignoring } from '../../../app/api/ignored-errors.js'
 import { op } from '../../../app/api/op.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
-import { dateOf } from '../../common/date.js'
+import { deleteOwn } from '../../common/contender-znodes.js'
 import { withParent } from '../../common/parents.js'
 import { peekStat } from '../../common/reads.js'
 import { withQuotaReserve } from '../../common/reserve.js'
 import type { ReadableLog } from '../../log/log-znodes.js'
-import { afterCrash } from './blame.js'
+import { OWNER_PREFIX } from '../stored/open-queue.js'
 import type { OpenQueue } from '../stored/open-queue.js'
-import type { Expire } from '../table/commands.js'
+import type { Command } from '../table/commands.js'
 import type { JobTable } from '../table/job-table.js'
-import type { Job } from '../table/job.js'
+import type { Job, Run } from '../table/job.js'
+import { Suspects, markOf, ownerPrefixOf } from './suspects.js'
 
-const PREFIX = 'owner-'
+/** Begins the names of the owners of `take` and `takeLocked`, whose crashes do not count. */
+const MANUAL = 'take-'
 
 export function ownerPath({ path }: ReadableLog, owner: string): string {
-  return joinPath(path, PREFIX + owner)
+  return joinPath(path, OWNER_PREFIX + owner)
 }
 
 /**
@@ -29,14 +32,37 @@ export function ownerPath({ path }: ReadableLog, owner: string): string {
  *
  * @param session A session that does not resume.
  */
-export async function createOwner(session: Coordinator, log: ReadableLog): Promise<string> {
-  const [id, number] = session.uniqueId()
-  const owner = `${id.toString(36)}_${number.toString(36)}`
+export async function createOwner(
+  session: Coordinator,
+  { log, path }: OpenQueue,
+  isConsumer: boolean,
+): Promise<string> {
+  const name = ownerPrefixOf(session) + session.uniqueId()[1].toString(36)
+  const owner = isConsumer ? name : MANUAL + name
   const creation = op.create(ownerPath(log, owner), '', { ephemeral: true })
-  await withParent(session, log.path, () =>
-    withQuotaReserve(log.path, (reserving) => session.patient.multi([creation, ...reserving])),
+  const outcomes = await Promise.allSettled([
+    withParent(session, log.path, () =>
+      withQuotaReserve(log.path, (reserving) => session.patient.multi([creation, ...reserving])),
+    ),
+    isConsumer && new Suspects(session, path).register(owner),
+  ])
+  const failure = outcomes.find((outcome) => outcome.status === 'rejected')
+  if (failure === undefined) return owner
+  if (isConsumer && outcomes[1].status === 'fulfilled') forgetOwner(session, path, owner)
+  throw failure.reason
+}
+
+/** Call this when the owner's end will be no crash of any job. */
+export function forgetOwner(session: Coordinator, queue: string, owner: string): void {
+  if (!owner.startsWith(MANUAL) && session.endReason === undefined)
+    new Suspects(session, queue).unregister(owner)
+}
+
+export function deleteOwner(session: Coordinator, { log, path }: OpenQueue, owner: string): void {
+  forgetOwner(session, path, owner)
+  deleteOwn(session, ownerPath(log, owner)).catch(
+    ignoring('delete the owner of jobs', 'NO_AUTH', INTERRUPTED),
   )
-  return owner
 }
 
 /** False unless this process sees that the owner is gone. */
@@ -48,7 +74,7 @@ export function isGone(log: ReadableLog, owner: string): boolean {
 export function hasRivals({ session, path, source }: ReadableLog): boolean {
   if (!source.isExact || !peekStat(session, path)) return false
   const { children } = session.local.getChildrenSync(path)
-  return children.filter((name) => name.startsWith(PREFIX)).length > 1
+  return children.filter((name) => name.startsWith(OWNER_PREFIX)).length > 1
 }
 
 /** Returns the running jobs whose owners are gone. */
@@ -61,32 +87,88 @@ export function orphansOf(log: ReadableLog, table: JobTable): Job[] {
   })
 }
 
-/**
- * Returns the command that counts the crash of an orphan, and its note. Any other job that has
- * crashed during this attempt may have been the cause. So may one that is running, because its
- * session may not have expired yet.
- */
-export function expiryOf(table: JobTable, job: Job, deaths: number): [Expire, string | undefined] {
-  const { id, startedAt } = job.run!
-  const count = job.crashes + 1
-  const hasOtherSuspects = deaths > 1 && (table.running.size > 1 || table.lastCrashAt > startedAt)
-  const seed = job.createdAt + job.number
-  const next = afterCrash({ count, lastAt: 0, hasOtherSuspects, seed }, deaths)
-  const backoffMs = next === 'dead' ? 0 : Math.ceil(next)
-  const dueAt = dateOf(table.time - table.shiftMs + backoffMs).toJSON()
-  const error = `${crashReason(count)}, so it waits until about ${dueAt}`
-  const note = backoffMs > 0 ? JSON.stringify({ error }) : undefined
-  const bytes = note === undefined ? 0 : Buffer.byteLength(note)
-  return [['expire', bytes, job.number, id, backoffMs, !hasOtherSuspects], note]
+/** True if the end of that run's owner counts as a crash. */
+export function countsCrash({ owner, isExcused }: Run): boolean {
+  return isExcused !== true && !owner.startsWith(MANUAL)
+}
+
+function expiryOf(number: number, run: Run): Command {
+  return countsCrash(run) ? ['expire', number, run.id] : ['release', number, run.id, null]
 }
 
 /** Lets a call remove a job that is listed as waiting, although no worker has logged its crash. */
-export function freeIfOrphan({ log, writes }: OpenQueue, { number, run }: Job): boolean {
+export function freeIfOrphan({ session, path, log, writes }: OpenQueue, job: Job): boolean {
+  const { number, run } = job
   if (run === undefined || !isGone(log, run.owner)) return false
-  void writes.send(['expire', 0, number, run.id, 0, false])
+  if (countsCrash(run)) new Suspects(session, path).trace()
+  void writes.send(expiryOf(number, run))
   return true
 }
 
-export function crashReason(count: number): string {
-  return `${count === 1 ? '1 process has' : `${count} processes have`} died while processing this item`
+/** Frees the jobs of owners that are gone, after it has made them suspects. */
+export class OrphanSweep {
+  readonly #session: Coordinator
+  readonly #queue: OpenQueue
+  /** `queue.ownersGone` as of the last sweep. */
+  #swept: number
+  #isRunning = false
+
+  /** @param isConsumer True if it begins with the records that earlier owners have left. */
+  constructor(session: Coordinator, queue: OpenQueue, isConsumer: boolean) {
+    this.#session = session
+    this.#queue = queue
+    this.#swept = isConsumer ? -1 : queue.ownersGone
+  }
+
+  /** True if an owner has gone since the last sweep began. */
+  get isDue(): boolean {
+    return this.#swept !== this.#queue.ownersGone && !this.#isRunning
+  }
+
+  /** Call this periodically, because a sweep can fail. */
+  check(table: JobTable): void {
+    if (this.#isRunning || !this.#queue.log.source.isExact) return
+    if (this.isDue || orphansOf(this.#queue.log, table).length > 0) void this.#run()
+  }
+
+  async #run(): Promise<void> {
+    this.#isRunning = true
+    try {
+      do {
+        this.#swept = this.#queue.ownersGone
+        await this.#sweep()
+      } while (this.#swept >= 0 && this.#swept !== this.#queue.ownersGone)
+    } catch (error) {
+      ignore(error, 'log the crashes of jobs', 'NO_AUTH', 'QUOTA_EXCEEDED', INTERRUPTED)
+    }
+    this.#isRunning = false
+  }
+
+  async #sweep(): Promise<void> {
+    const { log, path, writes } = this.#queue
+    const suspects = new Suspects(this.#session, path)
+    const { owners, marks } = await suspects.list()
+    const find = (table: JobTable) => {
+      const gone = new Map<string, [Job, Run][]>()
+      for (const owner of owners) if (isGone(log, owner)) gone.set(owner, [])
+      for (const job of orphansOf(log, table)) {
+        const run = job.run!
+        if (!gone.has(run.owner)) gone.set(run.owner, [])
+        gone.get(run.owner)!.push([job, run])
+      }
+      if (!log.source.isExact) this.#swept = -1
+      return gone
+    }
+    const known = this.#queue.table
+    if (known !== undefined && find(known).size === 0) return
+    // Only a table that is newer than the listing tells which jobs an owner had.
+    const freeing = Array.from(await this.#queue.read(find), async ([owner, runs]) => {
+      const jobs = runs.flatMap(([job, run]) => (countsCrash(run) ? job : []))
+      if (!owners.includes(owner)) {
+        if (jobs.some((job) => !marks.has(markOf(job)))) suspects.trace()
+      } else if (!(await suspects.replace(owner, jobs, marks))) return
+      await Promise.all(runs.map(([job, run]) => writes.send(expiryOf(job.number, run))))
+    })
+    await Promise.all(freeing)
+  }
 }

@@ -154,7 +154,7 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
   async done(): Promise<void> {
     const attempt = this.#attempt
     if (this.#hasTimedOut) throw attempt.interruption
-    const isRemoved = await attempt.end(attempt.completion(undefined)).result
+    const isRemoved = await attempt.succeed(undefined).result
     if (isRemoved === true) this.#listener?.onCompleted(this)
   }
 

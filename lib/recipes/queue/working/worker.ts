@@ -17,11 +17,13 @@ import type { JobWrite } from '../stored/job-writes.js'
 import { failureNote, resultNote } from '../stored/notes.js'
 import { OpenQueue } from '../stored/open-queue.js'
 import type { Attempt } from './attempt.js'
+import { judge, needsVerdict } from './crashes.js'
 import { Dispatcher } from './dispatcher.js'
 import type { Receiver } from './dispatcher.js'
 import { callJob } from './job-call.js'
 import type { JobFunction } from './job-call.js'
-import { crashReason, hasRivals } from './owners.js'
+import { beginRerun, isLostUnnoticed, writeLate } from './late-results.js'
+import { hasRivals } from './owners.js'
 import { QueueItem } from './queue-item.js'
 import type { AttemptListener } from './queue-item.js'
 import { keepTrimming } from './retention.js'
@@ -59,6 +61,8 @@ export class Worker implements Receiver {
   readonly #tasks = new RunningItems()
   /** Jobs that have succeeded here after they were lost, and that another process had by then. */
   readonly #successes = new Map<string, ResultNote | undefined>()
+  /** Those of the program, which stop this worker for good. */
+  #signals: readonly AbortSignal[] = []
   #running = 0
   #rivals = { exist: false, until: -Infinity }
   /** These three belong to the present session. */
@@ -72,7 +76,8 @@ export class Worker implements Receiver {
     this.#plan = plan
   }
 
-  get deaths(): number {
+  /** With a concurrency above 1, a first crash never makes a dead letter. */
+  get #deaths(): number {
     const { rules, concurrency } = this.#plan
     return concurrency === 1 ? rules.deaths : Math.max(rules.deaths, 2)
   }
@@ -101,12 +106,18 @@ export class Worker implements Receiver {
     for (const signal of signals) throwIfAborted(signal)
     const { rate, rules, keepDead, keepCompleted } = this.#plan
     const queue = OpenQueue.of(this.#session, this.#path)
-    const dispatcher = (this.#dispatcher = Dispatcher.of(session, queue))
+    const dispatcher = (this.#dispatcher = Dispatcher.of(session, queue, true))
+    this.#signals = signals
     const ending = (this.#ending = new AbortController())
     const end = (error: unknown): void => ending.abort(error)
     this.#throttle = rate && new JobThrottle(session, this.#path, rate, () => dispatcher.request())
     const stops = [
       ...signals.map((one) => onAbort(one, () => end(one.reason))),
+      session.jobs.begin({
+        name: `the consumer of ${this.#path}`,
+        isStandby: true,
+        onClose: dispatcher.onClose,
+      }),
       dispatcher.add(this),
       runSchedules(session, queue),
     ]
@@ -153,8 +164,7 @@ export class Worker implements Receiver {
         if (this.#successes.has(success)) {
           storing = this.#complete(attempt, item, this.#successes.get(success))
           this.#successes.delete(success)
-        } else if (attempt.job.hasCrashedAlone && attempt.job.crashes >= this.deaths)
-          storing = this.#giveUp(attempt, item)
+        } else if (needsVerdict(attempt, this.#deaths)) storing = this.#judge(attempt, item)
         else if (this.#throttle && !(await this.#awaitPermit(attempt, this.#throttle)))
           storing = attempt.release()
         else ({ storing } = await this.#call(attempt, item))
@@ -182,12 +192,11 @@ export class Worker implements Receiver {
     })
   }
 
-  async #giveUp(attempt: Attempt, item: Item): Promise<void> {
-    const reason = crashReason(attempt.job.crashes)
-    if (!(await attempt.bury(failureNote(reason)))) return
-    const error = new Error(reason)
-    this.#plan.onError(error, item)
-    this.#plan.listener?.onFailed(item, error, true)
+  async #judge(attempt: Attempt, item: Item): Promise<void> {
+    const verdict = await judge(attempt, this.#deaths)
+    if (verdict === undefined) return
+    this.#plan.onError(verdict.error, item)
+    if (verdict.isDead) this.#plan.listener?.onFailed(item, verdict.error, true)
   }
 
   /** Calls the job's function, and submits its outcome. */
@@ -195,12 +204,16 @@ export class Worker implements Receiver {
     let result: unknown
     const { copy } = attempt.holder.queue
     copy.order.onStart(attempt.job)
+    const endRerun = attempt.job.crashes > 0 ? beginRerun(attempt) : undefined
     attempt.setBusy(true)
     try {
       result = await attempt.holder.session.jobs.call(callJob(this.#plan, attempt, item))
     } catch (error) {
+      const noting = attempt.isLost ? this.#noteSurvival(attempt) : undefined
       attempt.setBusy(false)
-      return { storing: this.#fail(attempt, item, error) }
+      return { storing: this.#fail(attempt, item, error).then(() => noting) }
+    } finally {
+      endRerun?.()
     }
     copy.order.rests.onSuccess()
     const { progress, run, holder } = attempt
@@ -215,22 +228,37 @@ export class Worker implements Receiver {
   }
 
   #complete(attempt: Attempt, item: Item, note: ResultNote | undefined): Promise<boolean> {
-    return this.#report(attempt.end(attempt.completion(note?.text), note?.text), item, note)
+    return this.#report(attempt.succeed(note?.text), item, note)
   }
 
-  /** A job that may have noticed its loss may have returned early, so that is no success. */
   async #completeLate(attempt: Attempt, item: Item, note: ResultNote | undefined): Promise<void> {
-    if (!attempt.isLost || !attempt.wasBlocked || attempt.mayKnow || attempt.hasSignal) return
+    if (!attempt.isLost) return
+    if (!isLostUnnoticed(attempt)) return this.#noteSurvival(attempt)
     const key = successKeyOf(attempt)
     this.#successes.set(key, note)
     if (this.#successes.size > SUCCESSES_MAX)
       this.#successes.delete(this.#successes.keys().next().value!)
-    const { writes } = OpenQueue.of(this.#session, this.#path)
-    const write = writes.submit(attempt.completion(note?.text), note?.text)
-    // Without a leader the write hangs, so it must not delay a stop.
-    void this.#report(write, item, note).then(
-      (isDone) => isDone && this.#successes.delete(key),
-      ignoring('store the result of a job that was lost'),
+    const writing = writeLate(attempt, attempt.completion(note?.text), note?.text)
+    const reporting = writing.then((write) => this.#report(write, item, note))
+    await this.#awaitLate(reporting.then((isDone) => isDone && this.#successes.delete(key)))
+  }
+
+  /** The dead letter of a job tells expiries from crashes. */
+  async #noteSurvival(attempt: Attempt): Promise<void> {
+    const { job, run, version, hasLapsed } = attempt
+    if (hasLapsed && this.#session.state !== 'closed')
+      await this.#awaitLate(writeLate(attempt, ['survive', job.number, run.id, version]))
+  }
+
+  /**
+   * The program may exit when `consume` rejects, so that waits for a late write. Without a leader
+   * the write hangs, so it must not delay a stop. Never rejects.
+   */
+  #awaitLate(writing: Promise<unknown>): Promise<unknown> {
+    const action = 'store the outcome of a job that was lost'
+    return this.#signals.reduce(
+      (waiting, signal) => abortable(waiting, signal).catch(ignoring(action, signal)),
+      writing.catch(ignoring(action, 'QUOTA_EXCEEDED', INTERRUPTED)),
     )
   }
 

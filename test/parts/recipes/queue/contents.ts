@@ -8,7 +8,7 @@ const TIMES = new Set(['queuedAt', 'dueAt', 'writtenAt'])
  * count from the last batch, because an empty queue stores no `shiftMs`.
  */
 export function contentsOf(table: JobTable): string {
-  const { time, shiftMs, bytes, completedBytes, pausedUntil, lastNumber, lastCrashAt } = table
+  const { time, shiftMs, bytes, completedBytes, pausedUntil, lastNumber } = table
   const numbersOf = (jobs: Iterable<Job>): number[] => Array.from(jobs, ({ number }) => number)
   const jobs = Array.from(table.jobs.values(), (job) => {
     const { set: _set, slot: _slot, restMs: _restMs, previous, next, ...fields } = job
@@ -22,7 +22,7 @@ export function contentsOf(table: JobTable): string {
     completed: numbersOf(table.completed),
     segments: [...table.segments.values()],
     totals: [bytes, completedBytes, String(pausedUntil && pausedUntil - time)],
-    head: table.rows.size > 0 && [time - shiftMs, lastNumber, lastCrashAt],
+    head: table.rows.size > 0 && [time - shiftMs, lastNumber],
   }
   return JSON.stringify(contents, (name, value: unknown) =>
     TIMES.has(name) ? Number(value) - time : value,

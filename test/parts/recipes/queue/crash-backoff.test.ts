@@ -9,7 +9,8 @@ import { afterCrash } from '../../../../lib/recipes/queue/working/blame.js'
 import type { Ensemble } from '../../../../lib/testing/index.js'
 import { ClientMachine } from '../../../simulation/clients/client-machine.js'
 import { Gateways } from '../../../simulation/clients/gateways.js'
-import { clientOf, oneVoter } from './small-state.js'
+import { clientOf, fill, oneVoter, permit } from './small-state.js'
+import { stepServers } from './support.js'
 
 const never = (): Promise<void> => new Promise(() => undefined)
 const DIED_TWICE = '2 processes have died while processing this item'
@@ -58,8 +59,8 @@ async function put(zk: Session, queue: string, id: string): Promise<Queue> {
 test('the backoff is 30 s to 2 minutes after the second crash, and then quadruples', (t) => {
   const backoffsOf = (count: number, deaths = 5): number[] =>
     Array.from({ length: 500 }, (_, seed) => {
-      const crashes = { count, lastAt: 1000, hasOtherSuspects: true, seed }
-      return Number(afterCrash(crashes, deaths)) - 1000
+      const crashes = { count, hasOtherSuspects: true, seed }
+      return Number(afterCrash(crashes, deaths))
     })
   for (const [count, leastMs] of [
     [2, 30_000],
@@ -277,6 +278,65 @@ test('neither a dead letter of another job nor an old crash in a paused queue ex
   t.like(await queue.get('killer'), { state: 'dead' })
 })
 
+test('a worker that had no job at a crash excuses no poison job', async (t) => {
+  const { world, zk } = await oneVoter(t)
+  const queue = await put(zk, '/a', 'killer')
+  await crash(world, ['/a'], { deaths: 2 })
+  await put(zk, '/idle', 'done')
+  const idle = await zk.replica.openSession()
+  work(idle, '/idle', () => undefined)
+  await crash(world, ['/a'], { deaths: 2 })
+  await world.expire(idle)
+  for (const path of ['/a', '/idle']) work(zk, path, never, { deaths: 2 })
+  await world.advance(61_000)
+  t.like(await queue.get('killer'), { state: 'dead' })
+})
+
+const OBSTACLES: Record<string, (zk: Session) => Promise<unknown>> = {
+  'an ACL refuses the suspects': (zk) => permit(zk, '/zookeeper', 1),
+  'an ACL hides the suspects': (zk) => permit(zk, '/zookeeper/crashes', 30),
+  'the state is full': fill,
+}
+
+for (const [what, obstruct] of Object.entries(OBSTACLES))
+  test(`a job is spared, and runs again, if ${what}`, async (t) => {
+    const { world, zk } = await oneVoter(t)
+    const queue = await put(zk, '/a', 'healthy')
+    await put(zk, '/b', 'killer')
+    if (what.includes('hides')) await zk.create('/zookeeper/crashes')
+    await obstruct(zk)
+    for (let count = 0; count < 2; count += 1) await crash(world, ['/a', '/b'], { deaths: 2 })
+    let runs = 0
+    work(zk, '/a', () => (runs += 1), { deaths: 2 })
+    await world.advance(185_000)
+    t.deepEqual([runs, await queue.deadLetters()], [1, []])
+  })
+
+test('a crash leaves no znode once its jobs have succeeded, and the oldest other suspects are deleted', async (t) => {
+  const { world, zk } = await oneVoter(t)
+  const count = (): Promise<number> => zk.getAllChildrenNumber('/zookeeper/crashes').catch(() => 0)
+  const workOnce = async (path: string, job: () => unknown): Promise<void> => {
+    const session = await zk.replica.openSession()
+    work(session, path, job)
+    await world.advance(500)
+    await session.close()
+  }
+  await put(zk, '/a', 'healthy')
+  await crash(world, ['/a'])
+  await workOnce('/a', () => undefined)
+  await world.advance(5000)
+  t.true((await count()) <= 1)
+
+  const queue = new Queue(zk, '/b')
+  await Promise.all(Array.from({ length: 150 }, () => queue.put('')))
+  await crash(world, ['/b'], { concurrency: 150 })
+  await workOnce('/b', never)
+  t.true((await count()) > 150)
+  stepServers(world, 2 * 86_400_000)
+  await workOnce('/b', never)
+  t.true((await count()) < 105)
+})
+
 test('the reads that judge a crash do not grow with the square of the interrupted jobs', async (t) => {
   const { world, zk } = await oneVoter(t)
   const options = { deaths: 2, concurrency: 60 }
@@ -285,7 +345,7 @@ test('the reads that judge a crash do not grow with the square of the interrupte
   const machine = new ClientMachine(new Gateways(world), 'judge')
   let reads = 0
   machine.beforeWrite = (bytes) =>
-    (reads += Buffer.from(bytes).toString().split('/begun/').length - 1)
+    (reads += Buffer.from(bytes).toString().split('/zookeeper/crashes/').length - 1)
   work(await machine.connect(), '/a', never, options)
   await world.advance(2000)
   t.like(await new Queue(zk, '/a').counts(), { delayed: options.concurrency })

@@ -3,15 +3,23 @@ import test from 'ava'
 import { Queue } from '../../../../lib/recipes/index.js'
 import type { ExecutionContext } from 'ava'
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
+import type { Session } from '../../../../lib/index.js'
+import type { Ensemble } from '../../../../lib/testing/index.js'
 import type { ConsumeOptions, QueueItem } from '../../../../lib/recipes/index.js'
 import { warningsLike } from '../../../support.js'
 import { simulated, TIMEOUT_MS } from '../../client/simulated.js'
-import { namesIn } from '../support.js'
-import { itemNamesIn } from './item-kinds.js'
 
 const JOB_MS = 4 * TIMEOUT_MS
 
 process.removeAllListeners('warning')
+
+/** Gives the first job of the queue one crash. */
+async function crashOnce(world: Ensemble, zk: Session): Promise<void> {
+  const session = await zk.replica.openSession()
+  new Queue(session, '/jobs').consume(() => new Promise(() => undefined)).catch(() => undefined)
+  await world.advance(200)
+  await world.expire(session)
+}
 
 /** `compute` blocks the thread of `session`. */
 async function start(t: ExecutionContext, kind: 'replica' | 'client', resume = true) {
@@ -36,10 +44,11 @@ async function start(t: ExecutionContext, kind: 'replica' | 'client', resume = t
         await job(item)
       }, options)
       .catch((error: unknown) => error)
-  const left = (): string[] => [
-    ...itemNamesIn(other, '/jobs'),
-    ...['locks', 'begun'].flatMap((name) => namesIn(other, `/jobs/${name}`)),
-  ]
+  /** Resolves with the number of unfinished jobs. */
+  const left = async (): Promise<number> => {
+    const { waiting, running, delayed } = await new Queue(other, '/jobs').counts()
+    return waiting + running + delayed
+  }
   return { world, other, session, compute, consume, left, runs: () => runs }
 }
 
@@ -52,7 +61,7 @@ for (const kind of ['replica', 'client'] as const) {
         const warnings = warningsLike(t, /^a session has expired/)
         void consume(compute, { attempts: 3, concurrency: 2 })
         await world.advance(3 * JOB_MS)
-        t.deepEqual([runs(), left()], [1, []])
+        t.deepEqual([runs(), await left()], [1, 0])
         const [warning, ...more] = await warnings()
         const seconds = Number(
           /for up to ([\d.]+) s\. The option 'sessionTimeout'/.exec(warning!)![1],
@@ -67,22 +76,14 @@ for (const kind of ['replica', 'client'] as const) {
     test.serial(
       `with concurrency ${concurrency}, a ${kind} stores a late success before \`consume\` rejects`,
       async (t) => {
-        const { world, other, compute, consume } = await start(t, kind, false)
+        const { world, compute, consume, left } = await start(t, kind, false)
         const ending = consume(compute, { concurrency })
-        const left = ending.then(() => other.sync()).then(() => itemNamesIn(other, '/jobs'))
+        const leftAtEnd = ending.then(left)
         await world.advance(3 * JOB_MS)
         t.like(await ending, { code: 'SESSION_EXPIRED' })
-        t.deepEqual(await left, [])
+        t.is(await leftAtEnd, 0)
       },
     )
-
-  test.serial(`a job runs on a ${kind} whose id is in an imported delivery record`, async (t) => {
-    const { world, other, session, consume, left, runs } = await start(t, kind)
-    await other.createPath(`/jobs/begun/${left()[0]}@${session.id}`, '')
-    void consume(() => Promise.resolve())
-    await world.advance(JOB_MS)
-    t.deepEqual([runs(), left()], [1, []])
-  })
 
   test.serial(`a long job keeps its result on a ${kind}`, async (t) => {
     const { other, session, compute } = await start(t, kind)
@@ -111,7 +112,7 @@ for (const kind of ['replica', 'client'] as const) {
     async (t) => {
       const { world, other, compute, consume, left, runs } = await start(t, kind)
       const queue = new Queue(other, '/jobs')
-      await other.createPath(`/jobs/begun/${left()[0]}@1`, '')
+      await crashOnce(world, other)
       const options = { attempts: 3, deaths: 2 }
       void consume(() => compute().then(() => world.advance(3 * JOB_MS)), options)
       await world.advance(2 * JOB_MS)
@@ -120,7 +121,7 @@ for (const kind of ['replica', 'client'] as const) {
       await world.advance(JOB_MS)
       t.is(runs(), 2)
       await world.advance(2 * JOB_MS)
-      t.deepEqual([runs(), await queue.deadLetters(), itemNamesIn(other, '/jobs')], [2, [], []])
+      t.deepEqual([runs(), await queue.deadLetters(), await left()], [2, [], 0])
     },
   )
 
@@ -130,7 +131,7 @@ for (const kind of ['replica', 'client'] as const) {
       async (t) => {
         const { world, other, compute, consume, left, runs } = await start(t, kind)
         const queue = new Queue(other, '/jobs')
-        await other.createPath(`/jobs/begun/${left()[0]}@1`, '')
+        await crashOnce(world, other)
         const job = async (item: QueueItem<Coordinator>): Promise<unknown> => {
           if (runs() > 1) return undefined
           await compute()
@@ -143,7 +144,7 @@ for (const kind of ['replica', 'client'] as const) {
         await world.advance(2 * JOB_MS + 65_000)
         const reasons = (await queue.deadLetters()).map(({ error }) => error.slice(0, 23))
         t.deepEqual(reasons, hasSeenLoss ? ['2 sessions have expired'] : [])
-        t.deepEqual([runs(), itemNamesIn(other, '/jobs')], [2, []])
+        t.deepEqual([runs(), await left()], [2, 0])
       },
     )
 }
@@ -153,8 +154,8 @@ test.serial(
   async (t) => {
     const { world, machine, client, other } = await simulated(t, { resume: true })
     const queue = new Queue(other, '/jobs')
-    const suspect = await queue.put('suspect')
-    await other.createPath(`${suspect!.replace('temporary', 'begun')}@1`, '')
+    await queue.put('suspect')
+    await crashOnce(world, other)
     const runs: string[] = []
     const job = (data: Buffer): Promise<void> => (
       runs.push(String(data)),
@@ -200,10 +201,7 @@ test.serial('a job that stops at its signal runs again', async (t) => {
   })
   await world.advance(JOB_MS)
   t.is(runs(), 2)
-  t.deepEqual(
-    left().filter((name) => !name.includes('@')),
-    [],
-  )
+  t.is(await left(), 0)
 })
 
 test.serial('a job that gives up in an outage runs again', async (t) => {
@@ -232,10 +230,10 @@ for (const isFenced of [false, true]) {
     await world.until(() => runs() === 1)
     const taken = await new Queue(other, '/jobs').takeLocked()
     await world.advance(2 * JOB_MS)
-    t.true(taken.held && other.existsSync(taken.path) !== null)
+    t.deepEqual([taken.held, await left()], [true, 1])
     await taken.requeue()
     await world.advance(JOB_MS)
-    t.deepEqual([runs(), left()], [isFenced ? 2 : 1, []])
+    t.deepEqual([runs(), await left()], [isFenced ? 2 : 1, 0])
   })
 }
 

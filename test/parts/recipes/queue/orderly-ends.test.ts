@@ -1,18 +1,14 @@
-// Only a crash or an expiry counts against a job, whether its lock has a will or a delivery record.
+// Only a crash or an expiry counts against a job.
 // `VIVARIUM_SEEDS=300` runs more seeds.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { Random } from '../../../../lib/core/base/random.js'
-import {
-  DELIVERY_WILL,
-  hasSurvived,
-} from '../../../../lib/recipes/old-queue/znodes/queue-format.js'
 import type { Coordinator, Session } from '../../../../lib/index.js'
+import { Queue } from '../../../../lib/recipes/index.js'
 import type { Ensemble } from '../../../../lib/testing/index.js'
 import { ClientMachine } from '../../../simulation/clients/client-machine.js'
 import { Gateways } from '../../../simulation/clients/gateways.js'
-import { namesIn, scene, stepClock } from '../support.js'
-import { PersistentQueue, queueOfKind } from './item-kinds.js'
+import { scene, stepClock } from '../support.js'
 
 const SEEDS = Number(process.env['VIVARIUM_SEEDS'] ?? 3)
 const QUEUES = ['/mails', '/videos', '/reports']
@@ -27,21 +23,34 @@ function giveUpJobs(session: Session): Promise<void> {
 
 async function loseJobsByStep(world: Ensemble, session: Session): Promise<void> {
   stepClock(session, HOUR_MS)
-  await world.until(() => session.jobs.busyNames.length === 0)
-  await world.advance(100)
+  await world.advance(1000)
 }
 
 /** The jobs that one process runs. They end only by `end`. */
-function work(session: Coordinator, queue: string, concurrency: number, deaths = 100) {
+function work(session: Coordinator, queue: string, concurrency: number, deaths = Infinity) {
   const running = new Map<string, () => void>()
   const stopping = new AbortController()
   const job = (data: Buffer): Promise<void> =>
     new Promise((resolve) => running.set(String(data), resolve))
-  new PersistentQueue(session, queue)
+  new Queue(session, queue)
     .consume(job, { attempts: 100, deaths, concurrency, signal: stopping.signal, onError() {} })
     .catch(() => undefined)
   const end = (): void => running.forEach((resolve) => resolve())
   return { running, end, stop: () => stopping.abort() }
+}
+
+/**
+ * Empties the queues, and resolves with each job's value and the error that tells its crashes. No
+ * other worker may run.
+ */
+async function crashesIn(world: Ensemble, zk: Session, paths = ['/jobs']): Promise<string[]> {
+  const queues = paths.map((path) => new Queue(zk, path))
+  for (const queue of queues)
+    queue.consume(() => undefined, { deaths: 1, onError() {} }).catch(() => undefined)
+  await world.advance(1000)
+  const letters = await Promise.all(queues.map((queue) => queue.deadLetters()))
+  for (const queue of queues) queue.close()
+  return letters.flat().map(({ data, error }) => `${String(data)}: ${error}`)
 }
 
 const ENDS = ['crash', 'close', 'shutdown', 'early shutdown', 'step and shutdown'] as const
@@ -51,11 +60,9 @@ async function endProcesses(t: ExecutionContext, seed: number): Promise<void> {
   const { world, sessions } = await scene(t, { seed })
   const [observer] = sessions
   for (const path of QUEUES) {
-    const queue = queueOfKind(observer, path, { temporary: random.chance(0.5) })
+    const queue = new Queue(observer, path)
     await Promise.all(Array.from({ length: JOBS }, (_, at) => queue.put(`${path} ${at}`)))
   }
-  // The locks of that queue have no wills.
-  await observer.setQuota(QUEUES[0]!, { hardCount: 1000 })
   const start = (session: Session) =>
     QUEUES.map((path) => work(session, path, 1 + random.integer(3)))
   const processes = sessions.slice(1).map((session) => ({ session, workers: start(session) }))
@@ -77,7 +84,7 @@ async function endProcesses(t: ExecutionContext, seed: number): Promise<void> {
       await restart()
       const workers = (processes[at]!.workers = start(processes[at]!.session))
       await world.until(() => processes[at]!.session.jobs.busyNames.length > 0)
-      // Its requests for locks are in flight.
+      // Its takes are in flight.
       for (const { stop } of workers) stop()
     }
     const { session } = processes[at]!
@@ -86,7 +93,7 @@ async function endProcesses(t: ExecutionContext, seed: number): Promise<void> {
       await loseJobsByStep(world, session)
       stepClock(session, -HOUR_MS)
     }
-    if (end === 'crash') crashes.push(...jobsOf(at).map((job) => `${job} ${session.id}`))
+    if (end === 'crash') crashes.push(...jobsOf(at))
     else if (end === 'close') await session.close()
     else {
       await giveUpJobs(session)
@@ -96,18 +103,14 @@ async function endProcesses(t: ExecutionContext, seed: number): Promise<void> {
       t.deepEqual(both, [], what)
     }
     await restart()
-    await observer.sync()
-    const recorded = QUEUES.flatMap((path) =>
-      namesIn(observer, `${path}/begun`).flatMap((record) => {
-        const [item, owner] = record.split('@')
-        if (owner === String(processes[1 - at]!.session.id)) return []
-        const folder = observer.existsSync(`${path}/items/${item}`) ? 'items' : 'temporary'
-        return `${String(observer.getDataSync(`${path}/${folder}/${item}`).data)} ${owner}`
-      }),
-    )
-    t.deepEqual(recorded.toSorted(), crashes.toSorted(), what)
     processes[at]!.workers = start(processes[at]!.session)
   }
+  for (const { session } of processes) await session.close()
+  const counted = (await crashesIn(world, observer, QUEUES)).flatMap((line) => {
+    const [job, error] = line.split(': ')
+    return Array.from({ length: Number.parseInt(error!, 10) }, () => job!)
+  })
+  t.deepEqual(counted.toSorted(), crashes.toSorted(), `seed ${seed}`)
   await world.close()
 }
 
@@ -116,66 +119,57 @@ test('of all ends of a process, only a crash counts against its jobs', async (t)
   for (let seed = 1; seed <= SEEDS; seed++) await endProcesses(t, seed)
 })
 
-/** A follower runs two jobs whose locks have wills. */
-async function withWills(t: ExecutionContext, seed = 7) {
+/** A follower runs two jobs. */
+async function withJobs(t: ExecutionContext, seed = 7) {
   const { world, sessions } = await scene(t, { seed })
   const zk = sessions.find(({ replica }) => replica.status().role === 'leading')!
   const worker = sessions.find((one) => one !== zk)!
-  const queue = new PersistentQueue(zk, '/jobs')
+  const queue = new Queue(zk, '/jobs')
   for (const id of ['a', 'b']) await queue.put(id, { id })
   await worker.sync()
   const jobs = work(worker, '/jobs', 2)
   await world.until(() => jobs.running.size === 2)
   jobs.stop()
-  const locks = () =>
-    namesIn(zk, '/jobs/locks').map((name) => zk.getDataSync(`/jobs/locks/${name}`))
-  await zk.sync()
-  t.true(locks().every(({ data }) => String(data).endsWith(DELIVERY_WILL)))
-  return { world, zk, worker, id: sessions.indexOf(worker) + 1, queue, jobs, locks }
+  return { world, zk, worker, id: sessions.indexOf(worker) + 1, queue, jobs }
 }
 
 test('a job that a shutdown has given up runs on, and can be cancelled or completed', async (t) => {
-  const { world, zk, worker, queue, jobs, locks } = await withWills(t)
-  const before = locks()
+  const { world, worker, queue, jobs } = await withJobs(t)
   await giveUpJobs(worker)
-  await zk.sync()
-  t.deepEqual(locks(), before)
   t.like(await queue.counts(), { running: 2 })
   t.false(await queue.cancel('a'))
   t.true(await queue.cancel('a', { running: true }))
   jobs.end()
   await world.advance(100)
   t.like(await queue.counts(), { running: 0, waiting: 0 })
-  t.deepEqual(namesIn(zk, '/jobs/begun'), [])
 })
 
-test('a job that was kept through a step of the clock is unlocked without a record', async (t) => {
-  const { world, zk, worker, jobs, locks } = await withWills(t)
+test('a job that was kept through a step of the clock is released without a crash', async (t) => {
+  const { world, zk, worker, queue, jobs } = await withJobs(t)
   await loseJobsByStep(world, worker)
-  t.is(locks().length, 2)
-  const rival = work(zk, '/jobs', 2, 2)
-  await world.advance(100)
+  t.like(await queue.counts(), { running: 2 })
   jobs.end()
   await world.advance(100)
-  t.is(rival.running.size, 2)
-  t.deepEqual(namesIn(zk, '/jobs/begun'), [])
+  t.like(await queue.counts(), { waiting: 2 })
+  t.deepEqual(await crashesIn(world, zk), [])
 })
 
-test('a session that survives the execution of its wills removes their records', async (t) => {
-  const { world, zk, worker, locks } = await withWills(t)
-  // A leader has executed the wills, and has lost its quorum before it could end the session.
-  for (const name of namesIn(zk, '/jobs/locks')) await zk.create(`/jobs/begun/${name}@${worker.id}`)
+test('an outage that the session survives is no crash', async (t) => {
+  const { world, zk, worker, queue, jobs } = await withJobs(t)
   await world.partition([1], [2], [3])
   await world.advance(5000)
   await world.heal()
-  await world.until(() => locks().length === 0 && worker.state === 'connected')
-  t.deepEqual(namesIn(zk, '/jobs/begun'), [])
+  await world.until(() => worker.state === 'connected')
+  jobs.end()
+  await world.advance(1000)
+  t.like(await queue.counts(), { waiting: 2 })
+  t.deepEqual(await crashesIn(world, zk), [])
 })
 
-test('a late success removes the record of a will, and a late failure marks it', async (t) => {
+test('a late success ends a job, and a late failure counts as an expiry', async (t) => {
   const { world, sessions } = await scene(t)
   const [zk, worker] = sessions
-  const queue = new PersistentQueue(zk, '/jobs')
+  const queue = new Queue(zk, '/jobs')
   for (const data of ['succeeds', 'fails']) await queue.put(data)
   await worker.sync()
   const ends: (() => void)[] = []
@@ -183,26 +177,23 @@ test('a late success removes the record of a will, and a late failure marks it',
     await new Promise<void>((resolve) => ends.push(resolve))
     if (String(data) === 'fails') throw new Error('late')
   }
-  new PersistentQueue(worker, '/jobs')
+  new Queue(worker, '/jobs')
     .consume(job, { attempts: 5, concurrency: 2, onError() {} })
     .catch(() => undefined)
   await world.until(() => ends.length === 2)
   await world.blockMainThread(2, 10_000)
-  t.is(namesIn(zk, '/jobs/begun').length, 2)
+  t.like(await queue.counts(), { waiting: 2 })
   for (const end of ends) end()
   await world.advance(1000)
-  const records = namesIn(zk, '/jobs/begun').map((name) => zk.getDataSync(`/jobs/begun/${name}`))
-  t.deepEqual(
-    records.map(({ stat, data }) => hasSurvived(stat, data)),
-    [true],
-  )
+  t.like(await queue.counts(), { waiting: 1 })
+  t.regex((await crashesIn(world, zk)).join(), /^fails: 1 session has expired .* In 1 of these/)
 })
 
 for (const end of ['close', 'shutdown']) {
   test(`after a ${end}, a client runs the jobs, which have no crash`, async (t) => {
     t.timeout(600_000 + 1000 * SEEDS)
     for (let seed = 1; seed <= SEEDS; seed++) {
-      const { world, zk, worker, id } = await withWills(t, seed)
+      const { world, zk, worker, id } = await withJobs(t, seed)
       const client = await new ClientMachine(new Gateways(world), 'rival').connect()
       const rival = work(client, '/jobs', 2, 2)
       await world.advance(100)
@@ -212,9 +203,9 @@ for (const end of ['close', 'shutdown']) {
           .then(() => world.advance(100))
           .then(() => world.kill(id))
       await world.advance(10_000)
-      const crashes = namesIn(zk, '/jobs/begun').filter((name) => !name.endsWith(`@${client.id}`))
-      t.deepEqual([rival.running.size, crashes], [2, []], `seed ${seed}`)
+      t.is(rival.running.size, 2, `seed ${seed}`)
       await client.close()
+      t.deepEqual(await crashesIn(world, zk), [], `seed ${seed}`)
       await world.close()
     }
   })

@@ -5,8 +5,7 @@ import { Queue } from '../../../../lib/recipes/index.js'
 import type { Session } from '../../../../lib/index.js'
 import type { ConsumeOptions } from '../../../../lib/recipes/index.js'
 import type { Ensemble } from '../../../../lib/testing/index.js'
-import { namesIn, scene, stepClock } from '../support.js'
-import { itemNamesIn } from './item-kinds.js'
+import { scene, stepClock } from '../support.js'
 
 const never = (): Promise<void> => new Promise(() => undefined)
 
@@ -20,7 +19,10 @@ async function work(
   options: ConsumeOptions,
 ): Promise<string[]> {
   const begun: string[] = []
-  const isEmpty = (): boolean => itemNamesIn(other, '/jobs').length === 0
+  const isEmpty = async (): Promise<boolean> => {
+    const { waiting, running, delayed } = await new Queue(other, '/jobs').counts()
+    return waiting + running + delayed === 0
+  }
   for (let session = first; begun.length < 100; session = await world.join(1)) {
     let isDoomed = false
     const consumer = async (data: Buffer, { attempt }: { attempt: number }): Promise<void> => {
@@ -32,12 +34,23 @@ async function work(
       await never()
     }
     new Queue(session, '/jobs').consume(consumer, options).catch(() => undefined)
-    await world.until(() => isDoomed || isEmpty(), { timeout: 900_000 })
-    if (isEmpty()) break
+    while (!isDoomed) {
+      if (await isEmpty()) return begun
+      await world.advance(100)
+    }
     await world.kill(1)
     await world.restart(1)
   }
   return begun
+}
+
+/** Resolves with the dead letters after a worker that gives up every job with a crash has run. */
+async function crashesIn(world: Ensemble, session: Session): Promise<string[]> {
+  const queue = new Queue(session, '/jobs')
+  queue.consume(() => undefined, { deaths: 1, onError() {} }).catch(() => undefined)
+  await world.advance(3000)
+  const { waiting, running } = await queue.counts()
+  return waiting + running > 0 ? ['a job is left'] : lettersOf(session)
 }
 
 async function lettersOf(session: Session): Promise<string[]> {
@@ -58,8 +71,6 @@ test('an item on which five processes have died is a dead letter, and a crash us
   const begun = await work(world, sessions, { attempts: 2, onError })
   t.deepEqual(begun, ['killer 1', 'killer 1', 'next 1', 'killer 1', 'killer 1', 'killer 1'])
   t.deepEqual(await lettersOf(two), ['killer: 5 processes have died while processing this item'])
-  await world.advance(100)
-  t.deepEqual(namesIn(two, '/jobs/begun'), [])
 })
 
 for (const [title, options] of [
@@ -86,17 +97,20 @@ test('an item that only waits for its retry or its delay is not charged with a c
   t.deepEqual(await lettersOf(two), ['killer: 1 process has died while processing this item'])
 })
 
-test('`close` does not count as a crash while the lock request is in flight', async (t) => {
+test('`close` does not count as a crash at any step of a take', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two] = sessions
-  const queue = new Queue(one, '/jobs')
+  const queue = new Queue(two, '/jobs')
   await queue.put('a')
-  void queue.consume(never, { attempts: 1, deaths: 1 })
-  await world.advance(0.01)
-  await one.close()
-  await two.sync()
-  // The delivery record was created and deleted.
-  t.like(two.existsSync('/jobs/begun'), { cversion: 2, numChildren: 0 })
+  let hasBegun = false
+  for (let ms = 0.01; !hasBegun; ms += 0.5) {
+    const session = await one.replica.openSession()
+    const job = (): Promise<void> => ((hasBegun = true), never())
+    new Queue(session, '/jobs').consume(job, { deaths: 1 }).catch(() => undefined)
+    await world.advance(ms)
+    await session.close()
+  }
+  t.deepEqual(await crashesIn(world, two), [])
 })
 
 test('no orderly end counts as a crash', async (t) => {
@@ -127,12 +141,37 @@ test('no orderly end counts as a crash', async (t) => {
     await end(session, abort)
     await world.advance(100)
     abort.abort('over')
-    t.deepEqual([namesIn(two, '/jobs/begun'), namesIn(two, '/jobs/locks')], [[], []])
+    t.like(await new Queue(two, '/jobs').counts(), { waiting: 1, running: 0 })
   }
-  t.deepEqual(await lettersOf(two), [])
+  t.deepEqual(await crashesIn(world, two), [])
 })
 
-test('counting crashes costs no transaction, and the delivery records go with their item', async (t) => {
+test('a crash does not count against a job of takeLocked', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one, two] = sessions
+  const queue = new Queue(one, '/jobs')
+  for (const item of ['consumed', 'locked']) await queue.put(item)
+  queue.consume(never).catch(() => undefined)
+  await world.advance(100)
+  await queue.takeLocked()
+  await world.kill(1)
+  await world.advance(5000)
+  t.deepEqual(await crashesIn(world, two), [
+    'consumed: 1 process has died while processing this item',
+  ])
+})
+
+test('the dead letter of a job that has timed out names the timeout', async (t) => {
+  const { world, sessions } = await scene(t)
+  const queue = new Queue(sessions[0], '/jobs')
+  await queue.put('slow')
+  const options = { attempts: 1, timeout: 500, onError() {} }
+  queue.consume(() => world.advance(1000), options).catch(() => undefined)
+  await world.advance(2000)
+  t.regex((await lettersOf(sessions[0])).join(), /timeout of 500 ms/)
+})
+
+test('counting crashes costs no transaction', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two] = sessions
   const queue = new Queue(one, '/jobs')
@@ -150,8 +189,6 @@ test('counting crashes costs no transaction, and the delivery records go with th
   t.is(tokens[3]! - tokens[1]!, 2)
   await world.kill(1)
   t.is(String(await new Queue(two, '/jobs').take()), 'stuck')
-  await two.sync()
-  t.deepEqual(namesIn(two, '/jobs/begun'), [])
 })
 
 test('a process whose clock is behind runs a failed item after its crash', async (t) => {

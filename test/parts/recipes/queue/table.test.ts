@@ -11,7 +11,7 @@ import type { Job } from '../../../../lib/recipes/queue/table/job.js'
 import type { TableSnapshot } from '../../../../lib/recipes/log/log-table.js'
 import { contentsOf } from './contents.js'
 
-const WITH_BYTES = new Set(['put', 'replace', 'complete', 'fail', 'expire', 'bury', 'move'])
+const WITH_BYTES = new Set(['put', 'replace', 'complete', 'fail', 'backOff', 'bury', 'move'])
 const copied = <T>(value: T): T => JSON.parse(JSON.stringify(value)) as T
 const put = (
   id: string | null,
@@ -83,11 +83,7 @@ test('a pause stops takes, never shortens another, and ends by itself or by resu
 test('only the present run can end a job, except by a success after a crash', (t) => {
   const { apply, table } = start()
   apply(put('a'), take())
-  t.deepEqual(apply(['expire', 0, 1, '1', 0, false], ['expire', 0, 1, '1', 0, false], take()), [
-    true,
-    false,
-    [1],
-  ])
+  t.deepEqual(apply(['expire', 1, '1'], ['expire', 1, '1'], take()), [true, false, [1]])
   const late: Command = ['complete', 0, 1, '1', '1']
   t.deepEqual(
     apply(late, ['fail', 0, 1, '1', 0, 0], ['bury', 0, 1, '1'], ['release', 1, '1', null]),
@@ -103,7 +99,7 @@ test('a job keeps its time, its failures and its crashes wherever it moves', (t)
   const { apply, table, clock, free } = start()
   apply(put('a'), put('b'), take(1))
   apply(['fail', 4, 1, '1', 0, 0], take(1))
-  apply(['expire', 0, 1, '2', 0, false], take(1))
+  apply(['expire', 1, '2'], take(1))
   clock.now += 5
   apply(['release', 1, '3', 0])
   t.like(table.find('a'), { createdAt: 1_000_000, failures: 1, crashes: 1 })
@@ -238,7 +234,9 @@ function randomCommand(random: Random, table: JobTable): Command {
     ['complete', bytes, number, run, job?.history === 'new' ? 'old' : version],
     ['complete', 0, number, run, 'old', 'a short note'],
     ['fail', bytes, number, run, ms, ms],
-    ['expire', bytes, number, run, ms, pick(true, false)],
+    ['expire', number, run],
+    ['backOff', bytes, number, run, ms, pick(true, false)],
+    pick<Command>(['survive', number, run, version], ['excuse', 'bob']),
     ['bury', bytes, number, run],
     ['release', number, run, pick(ms, null)],
     ['progress', number, run, String(ms)],
@@ -253,10 +251,10 @@ function randomCommand(random: Random, table: JobTable): Command {
 
 function loaded(snapshot: TableSnapshot, times: Pick<JobTable, 'time' | 'shiftMs'>): JobTable {
   const table = Object.assign(new JobTable(), times)
-  const { lastNumber, lastCrashAt } = snapshot.head as JobTable
+  const { lastNumber } = snapshot.head as JobTable
   for (const row of snapshot.rows) table.load(copied(row) as Row)
   snapshot.close()
-  return Object.assign(table, { lastNumber, lastCrashAt })
+  return Object.assign(table, { lastNumber })
 }
 
 /** Returns the rules that the table breaks. */
