@@ -12,6 +12,7 @@ import { handled } from '../../../app/api/deferred.js'
 import { INTERRUPTED, ignore } from '../../../app/api/ignored-errors.js'
 import { op } from '../../../app/api/op.js'
 import type { Op } from '../../../app/api/op.js'
+import { warnOnce } from '../../../app/api/warning.js'
 import { failedOp, multisOf } from '../../common/multis.js'
 import { fetchChildren, fetchZnode, peekStat } from '../../common/reads.js'
 import { ZNODE_BYTES } from '../../log/log-copy.js'
@@ -151,6 +152,10 @@ export class Segments {
       await session.scope.held.overtake(() => session.patient.multi(ops))
     } catch (error) {
       ignore(error, 'delete the values of finished jobs', 'NO_NODE', 'NO_AUTH', INTERRUPTED)
+      if (codeOf(error) === 'NO_AUTH')
+        warnOnce(
+          `an ACL keeps the values of finished jobs from being deleted in ${parentOf(this.#log.path)}`,
+        )
       if (codeOf(error) !== 'NO_NODE' || ops.length === 1) return
       const rest = ops.filter((each) => each !== failedOp(ops, error) && this.#mayExist(each))
       const half = Math.ceil(rest.length / 2)

@@ -12,6 +12,7 @@ import {
   inBoth,
   leftoversIn,
   never,
+  putMany,
   queueOf,
   valuesIn,
   work,
@@ -336,3 +337,15 @@ for (const call of ['runNow', 'replace'])
     await world.advance(60_000)
     t.is(runs.length, 2)
   })
+
+inBoth(
+  'list skips a job that is gone, but not one that was replaced meanwhile',
+  async (t, { queue }) => {
+    await putMany(queue, 60, (at) => ({ id: `${at}` }))
+    const values = []
+    for await (const { data } of queue.list('waiting'))
+      if (values.push(String(data)) === 1)
+        await Promise.all([queue.cancel('58'), queue.put('new', { id: '59', replace: true })])
+    t.deepEqual(values.slice(57), ['57', 'new'])
+  },
+)

@@ -1,6 +1,8 @@
 // A queue whose writes are refused, and whose znodes are changed by hand.
 import test from 'ava'
 import { acl } from '../../../../lib/index.js'
+import { Queue } from '../../../../lib/recipes/index.js'
+import { warningsLike } from '../../../support.js'
 import { simulated } from '../../client/simulated.js'
 import { recordMultis } from '../recorded-multis.js'
 import { codeOf, namesIn } from '../support.js'
@@ -108,3 +110,16 @@ inBoth(
     t.is(String(await queue.take()), 'c')
   },
 )
+
+test('a process warns if it may not delete the value of a finished job', async (t) => {
+  const { world, other } = await simulated(t, { size: 1 })
+  const warnings = warningsLike(t, /\/undeletable/)
+  await other.create('/undeletable', '', { acl: [{ scheme: 'world', id: 'anyone', perms: 7 }] })
+  const queue = new Queue(other, '/undeletable')
+  await queue.put('a')
+  await queue.take()
+  await world.advance(20_000)
+  t.deepEqual(await warnings(), [
+    'an ACL keeps the values of finished jobs from being deleted in /undeletable',
+  ])
+})

@@ -197,12 +197,13 @@ test('free jobs go by priority and place, and a delayed one joins at the end whe
 })
 
 test('retries keep their place, until they would starve the other jobs', (t) => {
-  const { apply, clock, free } = start()
+  const { apply, clock, free, order, table } = start()
   apply(put('a'), put('b'), put('c'), put('d'), take(2))
   apply(['fail', 0, 1, '1', 0, 0], ['fail', 0, 2, '1', 0, 0])
+  order.onStart(table.jobs.get(1)!)
   t.is(free(), 'abcd')
   clock.now += 2000
-  t.is(free(), 'acbd')
+  t.is(free(), 'cadb')
 })
 
 test('a batch of another version, or with an unknown command, is refused', (t) => {
