@@ -9,6 +9,7 @@ import type { Coordinator } from '../app/session/coordinator.js'
 import { checkSupervisor } from '../app/session/lifecycle/supervision.js'
 import { addOpenSession } from '../app/session/open-sessions.js'
 import type { ClientCore } from '../client/session/client-core.js'
+import { sweepIdleQueues } from '../recipes/queue/idle-queues.js'
 import { SharedKeys } from '../recipes/store/shared-keys.js'
 import { checkOpenOptions, deploymentOf } from './open-options.js'
 import type { Deployment, OpenOptions } from './open-options.js'
@@ -48,6 +49,7 @@ export async function start(
   SharedKeys.sweepChildren(session, '/adapters', 'store')
   SharedKeys.sweepChildren(session, '/adapters', 'limits')
   SharedKeys.sweepChildren(session, '/limits', 'limits')
+  sweepIdleQueues(session, '/queues')
   const { timeout, onError } = options
   const name = nameOf(deployment)
   const token = variables.token()

@@ -16,12 +16,11 @@ import type {
   RequestBody,
 } from '../../core/protocol/request.js'
 import type { AnySessionId, Stat } from '../../core/protocol/stat.js'
-import { jobZnodeAt } from '../../core/protocol/job-znodes.js'
 import { refusingLimitOf } from '../../core/protocol/state-refusal.js'
 import { addressRefusalOf } from '../../core/protocol/voter-list.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { EXPIRED } from './refusal.js'
-import { queueFullReason, stateFullReason } from './state-limit.js'
+import { stateFullReason } from './state-limit.js'
 
 type Failure = Extract<Outcome, { readonly kind: 'error' }>
 
@@ -60,10 +59,6 @@ function meaningOf(
 ): string {
   const { code } = failure
   const limitBytes = refusingLimitOf(failure)
-  const number = request?.kind === 'create' && request.sequential ? '0000000000' : ''
-  const isJob =
-    request !== undefined && 'path' in request && jobZnodeAt(request.path + number)?.isJob
-  if (code === 'QUOTA_EXCEEDED' && isJob === true) return queueFullReason(stateBytes, limitBytes)
   if (limitBytes !== undefined) return stateFullReason(stateBytes, limitBytes)
   if (request?.kind !== 'create' || code !== 'NO_NODE') return MEANING[code]
   const { path, sequential } = request

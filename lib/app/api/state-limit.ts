@@ -21,16 +21,6 @@ export function stateFullReason(bytes: number, limitBytes: number): string {
   return `the state has ${mib(bytes)}, and this write would take it over the leader's limit of ${mib(limitBytes)}. ${ADVICE}`
 }
 
-/** The reason for a refused job. `limitBytes` is known only on a replica. */
-export function queueFullReason(bytes: number, limitBytes: number | undefined): string {
-  if (limitBytes === undefined)
-    return 'the queue is full: it has used up its share of the state, or the hard limit of a quota'
-  return (
-    `the queue is full: the state has ${mib(bytes)}, and the share of a queue of this size ends at ${mib(limitBytes)}. ` +
-    `Waiting jobs, delayed jobs and dead letters count towards that share. ${ADVICE}`
-  )
-}
-
 export class StateWarning {
   readonly #name: string
   #hasWarned = false

@@ -46,8 +46,6 @@ export const CLEANER_INTERVAL_MS = 1000
  * deletion more.
  */
 export const CLEANED_MAX = 64
-/** Kept results of jobs that a leader evicts in one txn. */
-export const EVICTED_MAX = 256
 /** A job's result is kept at least this long, so that waiting calls can read it. */
 export const RESULT_KEPT_MS_MIN = 1000
 /**
@@ -65,11 +63,15 @@ export const STATE_BYTES_DEFAULT_MIN: number = 8 * MIB
  */
 export const STATE_RESERVE_BYTES: number = 2 * MIB
 /**
- * The part of `STATE_RESERVE_BYTES` for writes that replace a persistent znode, as when a queue's
- * item becomes a dead letter. They get only a part, because their bytes stay in use.
+ * The part of `STATE_RESERVE_BYTES` for writes that replace a persistent znode, or that store the
+ * errors of jobs. They get only a part, because their bytes stay in use.
  */
 export const REPLACING_RESERVE_BYTES: number = 1.25 * MIB
-/** The znodes by which the workers of queues may exceed a hard quota. */
+/** The logs of queues may grow a full state by its own size, and at least by this many bytes. */
+export const QUEUE_LOG_RESERVE_BYTES_MIN: number = 8 * MIB
+/** A queue's log with this many znodes gets its reserve only for a compaction. */
+export const QUEUE_LOG_ZNODES_MAX = 10_000
+/** The znodes by which the rate limiters of queues may exceed a hard quota. */
 export const QUOTA_RESERVE_COUNT = 1000
 /** The bytes of data by which they may exceed it. */
 export const QUOTA_RESERVE_BYTES: number = 64 * 1024

@@ -1,6 +1,10 @@
 /** The size of the state, and the leader's check of writes against its limit. */
 import { Fifo } from '../base/fifo.js'
-import { REPLACING_RESERVE_BYTES, STATE_RESERVE_BYTES } from '../base/limits.js'
+import {
+  QUEUE_LOG_RESERVE_BYTES_MIN,
+  REPLACING_RESERVE_BYTES,
+  STATE_RESERVE_BYTES,
+} from '../base/limits.js'
 import { OPEN_ACL } from '../protocol/acl.js'
 import type { Acl } from '../protocol/acl.js'
 import { CONTAINER, isCreatedAsImplicitParent } from '../protocol/retention.js'
@@ -20,8 +24,6 @@ export interface Growth extends StateSize {
   readonly isTemporary?: boolean
   /** True if the write deletes a znode that is not ephemeral. */
   readonly isReplacing?: boolean
-  /** True for the deletion of a kept result by the leader. */
-  readonly isEviction?: boolean
 }
 
 /** The part of the leader's overlay (leader/overlay.ts) on which the growth by a write depends. */
@@ -81,7 +83,8 @@ function newBytesOf({ tree }: ProposedState, acl: readonly Acl[] | undefined): n
  * limit.
  *
  * Writes that create temporary znodes have a reserve beyond the limit. Without it, no process could
- * take the lock or claim the item that it needs to shrink the state.
+ * take the lock that it needs to shrink the state. The logs of queues have a further reserve, which
+ * is large enough for a checkpoint of any queue (leader/queue-space.ts).
  */
 export class ProposedSize {
   readonly #tree: StateSize
@@ -90,7 +93,8 @@ export class ProposedSize {
   readonly #writes = new Fifo<{ readonly zxid: Zxid; readonly growth: Growth }>()
   #bytes = 0
   #dataBytes = 0
-  #evictedBytes = 0
+  /** By how much the logs of queues have grown in their reserve. Locks keep their own space. */
+  #logBytes = 0
   /**
    * The size at which the reserve began; `undefined` while writes fit. It may be far above a limit
    * that has fallen.
@@ -107,41 +111,35 @@ export class ProposedSize {
     return this.#fullBytes !== undefined
   }
 
-  /** The size of the results that proposed txns evict. The tree still counts them. */
-  get evictedBytes(): number {
-    return this.#evictedBytes
-  }
-
   /**
-   * Counts the growth by a write, unless it exceeds the limit. @returns That limit; `undefined` if
-   * the write fits.
+   * Counts the growth by a write, unless it exceeds the limit.
+   *
+   * @param isQueueLog True if the write may use the reserve of a queue's log.
+   * @returns That limit; `undefined` if the write fits.
    */
-  add(zxid: Zxid, growth: Growth): number | undefined {
+  add(zxid: Zxid, growth: Growth, isQueueLog: boolean = false): number | undefined {
     if (this.#limit === undefined || growth === NO_GROWTH) return undefined
     if (growth.bytes > 0) {
       const size = this.#sizeAfter(growth)
       const { bytes } = size
       const limit = this.#limit(size)
-      if (bytes <= limit) this.#fullBytes = undefined
-      else {
+      if (bytes <= limit) {
+        this.#fullBytes = undefined
+        this.#logBytes = 0
+      } else {
         this.#fullBytes ??= bytes - growth.bytes
-        const reserveBytes =
-          growth.isReplacing === true ? REPLACING_RESERVE_BYTES : STATE_RESERVE_BYTES
-        const endBytes = Math.max(limit, this.#fullBytes) + reserveBytes
-        if (growth.isTemporary !== true || bytes > endBytes) return limit
+        const startBytes = Math.max(limit, this.#fullBytes)
+        const reserveBytes = isQueueLog
+          ? Math.max(startBytes, QUEUE_LOG_RESERVE_BYTES_MIN)
+          : this.#logBytes + (growth.isReplacing ? REPLACING_RESERVE_BYTES : STATE_RESERVE_BYTES)
+        if (growth.isTemporary !== true || bytes > startBytes + reserveBytes) return limit
       }
     }
+    if (isQueueLog && this.isFull) this.#logBytes = Math.max(this.#logBytes + growth.bytes, 0)
     this.#writes.push({ zxid, growth })
     this.#bytes += growth.bytes
     this.#dataBytes += growth.dataBytes
-    if (growth.isEviction === true) this.#evictedBytes -= growth.bytes
     return undefined
-  }
-
-  /** Returns by how much this growth would exceed the limit; 0 if it fits. */
-  missingBytesFor(growth: StateSize): number {
-    const { bytes, limitBytes } = this.after(growth)
-    return Math.max(bytes - limitBytes, 0)
   }
 
   /** Returns the size after this growth, and the limit for such a state. */
@@ -163,7 +161,6 @@ export class ProposedSize {
       const { growth } = this.#writes.shift()!
       this.#bytes -= growth.bytes
       this.#dataBytes -= growth.dataBytes
-      if (growth.isEviction === true) this.#evictedBytes += growth.bytes
     }
   }
 }

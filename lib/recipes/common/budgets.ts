@@ -1,6 +1,6 @@
 /**
  * Memory budgets for the data that recipes keep for a program, such as the keys of a store and the
- * index of a job queue.
+ * table of a job queue.
  *
  * `HeapBudget` covers the JavaScript heap of this thread. `StateBudget` covers the "state": the
  * replicated tree of znodes, whose total size is limited. Each budget is a share of its memory,
@@ -57,11 +57,6 @@ export class HeapBudget {
     return HEAP_SHARE_MIN * scope.state.heapRoomBytes
   }
 
-  /** Lowers the measurements, which would show freed memory only after a garbage collection. */
-  onFreed(bytes: number): void {
-    this.#otherBytes = this.#otherBytes.map((each) => each - bytes)
-  }
-
   /** True if the process would soon run out of heap after allocating `moreBytes`. */
   isOverflowing({ scope: { state } }: Coordinator, moreBytes: number): boolean {
     const { heapBytes, heapRoomBytes } = state
@@ -95,6 +90,11 @@ export const heapBudget: HeapBudget = new HeapBudget()
  */
 export function isStateAbove({ access, scope, origin }: Coordinator, share: number): boolean {
   return (access.stateBytes ?? scope.state.bytes) > share * origin.stateLimitBytes()
+}
+
+/** The size of the state. A client's figure is some seconds old, and 0 at Apache ZooKeeper. */
+export function stateBytesOf({ access, origin }: Coordinator): number {
+  return access.stateBytes ?? origin.reportedStateBytes?.() ?? 0
 }
 
 export class StateBudget {

@@ -23,6 +23,8 @@ export interface LogState {
   readonly logBytes: number
   /** The approximate size of a checkpoint. */
   readonly tableBytes: number
+  /** An earlier end of the log, if space is short. */
+  readonly logBytesMax?: number | undefined
   readonly isCompactingHere: boolean
   /** True if any session has the compaction lock. */
   readonly isLocked: boolean
@@ -46,7 +48,10 @@ export type WritePlan =
 
 /** Decides what happens before a batch is written. */
 export function planWrite(state: LogState): WritePlan {
-  const bytesMax = Math.max(LOG_BYTES_MIN, state.tableBytes)
+  const bytesMax = Math.min(
+    Math.max(LOG_BYTES_MIN, state.tableBytes),
+    state.logBytesMax ?? Infinity,
+  )
   if (state.logBytes < bytesMax) return 'write'
   if (state.isOutrun) return 'leaveToOthers'
   const isOverdue = state.logBytes > 2 * bytesMax

@@ -65,6 +65,7 @@ export async function compact(
   const [made] = await send(log, [
     op.create(lock, '', { ephemeral: true }),
     createBatch(log, [], acked),
+    ...(log.kind === 'queue' ? useReserve(log) : []),
   ])
   assert(made?.kind === 'create', 'the first result must be that of the create')
   const { czxid, ctime } = made.stat

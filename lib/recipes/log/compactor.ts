@@ -26,6 +26,8 @@ export const POLL_MS = 50
 export interface CompactorHooks {
   /** The position that the next batch acknowledges. */
   readonly acked: () => number | undefined
+  /** See `LogState`. */
+  readonly logBytesMax?: () => number
   /** Called at the start of a compaction. Returns the function to call at its end. */
   readonly begin?: () => () => void
 }
@@ -64,6 +66,7 @@ export class Compactor {
     const plan = planWrite({
       logBytes: this.#copy.logBytes,
       tableBytes: this.#copy.table.bytes,
+      logBytesMax: this.#hooks.logBytesMax?.(),
       isCompactingHere: this.running !== undefined,
       isLocked: this.#copy.isCompacting,
       isOutrun: source.isOutrun || this.#copy.hasMissedBatches,

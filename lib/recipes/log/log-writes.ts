@@ -85,14 +85,11 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
     this.#hooks = hooks
   }
 
-  /** Frees space for the waiting calls, if that is needed. Must not fail. */
-  protected abstract freeSpace(): Promise<void> | undefined
-
   /**
    * Returns the function that gets each call of the next batch. It may settle the call, which is
    * then not written, and returns an upper bound for its bytes.
    */
-  protected abstract admission(isFreeing: boolean): (call: Write) => number
+  protected abstract admission(): (call: Write) => number
 
   /**
    * Reserves space for calls that are sent without waiting for earlier ones. Returns the function
@@ -103,13 +100,16 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
   /** Called instead of a write if the log cannot be read. It may make the log readable. */
   protected abstract onUnreadable(calls: readonly Write[]): Promise<void> | undefined
 
-  protected abstract batchOf(calls: readonly Write[], batchId: string, usesReserve: boolean): Batch
+  protected abstract batchOf(calls: readonly Write[], batchId: string): Batch
 
   /** @param zxid That of the batch. */
   protected abstract deliver(call: Write, result: Result, zxid: number): void
 
-  /** True if the call is retried with the reserve of a full state, because it frees space. */
-  protected abstract mayUseReserve(call: Write): boolean
+  /**
+   * Settles the calls of a batch that was refused with `QUOTA_EXCEEDED`, by `sendBatch` or
+   * `refuse`. Must not fail.
+   */
+  protected abstract onNoSpace(calls: readonly Write[], error: unknown): Promise<void>
 
   /** Called once when a call was written or has failed, or is dropped. */
   protected abstract onEnd(call: Write): void
@@ -165,7 +165,7 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
 
   async #run(isEmpty: boolean): Promise<void> {
     const { clock } = this.log.session
-    if (isEmpty) await this.#send([], true)
+    if (isEmpty) await this.sendBatch([], true)
     while (this.waiting.length > 0 || this.#sentEarly !== undefined) {
       // Wait for the end of the tick, so that its calls, such as those that a sync has just
       // unblocked, share a txn. A sync waits for the end of the tick by itself, so a batch that
@@ -175,8 +175,6 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
       if (isWriting) await new Promise<void>((resolve) => clock.afterTurn(resolve))
       const preparing = this.#hooks.beforeWrite()
       if (preparing !== undefined) await preparing
-      const freeing = this.freeSpace()
-      if (freeing !== undefined) await freeing
       const sentEarly = this.#sentEarly
       this.#sentEarly = undefined
       await (sentEarly ?? this.#sendNext())
@@ -207,7 +205,7 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
    */
   readonly sendAll = (): void => {
     while (this.waiting.length > 0) {
-      const calls = this.#takeCalls(this.freeSpace() !== undefined)
+      const calls = this.#takeCalls()
       const endReservation = this.reserve(calls.writes)
       const sending = this.#sendNext(calls).then(endReservation)
       this.#sentEarly = this.#sentEarly?.then(() => sending) ?? sending
@@ -226,7 +224,7 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
 
   /** Sends one batch, and has its reads answered. Never rejects. */
   async #sendNext({ writes, reads } = this.#takeCalls()): Promise<void> {
-    const sending = writes.length > 0 ? this.#send(writes, false) : undefined
+    const sending = writes.length > 0 ? this.sendBatch(writes, false) : undefined
     if (reads.length > 0) await answerInOrder(this.log, this.#copy, reads, sending)
     if (sending !== undefined) await sending
   }
@@ -235,11 +233,16 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
     for (const { answer } of calls) rejectCall(answer, this.log.session, undefined, error)
   }
 
-  #takeCalls(isFreeing = false): { writes: Write[]; reads: Read[] } {
+  protected refuse(calls: readonly Write[], error: unknown): void {
+    this.#reject(calls, error)
+    for (const call of calls) this.onEnd(call)
+  }
+
+  #takeCalls(): { writes: Write[]; reads: Read[] } {
     const { session } = this.log
     const writes: Write[] = []
     const reads: Read[] = []
-    const admit = this.admission(isFreeing)
+    const admit = this.admission()
     const bytesMax = Math.min(payloadBytesOf(session) - BATCH_BYTES, this.batchBytesMax)
     // During an outage a call with a timeout gets a batch of its own, so that the timeout can
     // cancel that batch.
@@ -267,13 +270,19 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
   }
 
   /**
-   * Writes the calls as one batch, and settles them. Resolves with true if the batch is known to be
-   * applied. Never rejects.
+   * Writes the calls as one batch, and settles them. Resolves with true if that batch is known to
+   * be applied. Never rejects.
+   *
+   * @param onNoSpace Takes the place of the method.
    */
-  async #send(batch: readonly Write[], usesReserve: boolean): Promise<boolean> {
+  protected async sendBatch(
+    batch: readonly Write[],
+    usesReserve: boolean,
+    onNoSpace?: (calls: readonly Write[], error: unknown) => void,
+  ): Promise<boolean> {
     let isApplied = false
     let calls = batch
-    let retries: readonly Write[] = []
+    let refusal: unknown
     try {
       const repairing = this.#copy.tryRead() === undefined ? this.onUnreadable(batch) : undefined
       if (repairing !== undefined) await repairing
@@ -295,19 +304,15 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
           failureText(error),
         )
       if (codeOf(error) === 'QUOTA_EXCEEDED') logQuota(this.log)
-      if (codeOf(error) === 'QUOTA_EXCEEDED' && !usesReserve)
-        retries = calls.filter((call) => this.mayUseReserve(call))
       if (calls[0]?.answer.request?.isAbandoned === true) await this.#awaitAbandoned(error)
-      else
-        this.#reject(
-          retries.length > 0 ? calls.filter((call) => !this.mayUseReserve(call)) : calls,
-          error,
-        )
+      else if (codeOf(error) === 'QUOTA_EXCEEDED' && calls.length > 0) refusal = error
+      else this.#reject(calls, error)
     }
-    for (const call of batch) if (!retries.includes(call)) this.onEnd(call)
-    if (retries.length === 0) return isApplied
-    this.#debugLog.debug('%s: retries the deletions with the reserve of the state', this.log.path)
-    return this.#send(retries, true)
+    for (const call of batch) if (refusal === undefined || !calls.includes(call)) this.onEnd(call)
+    if (refusal === undefined) return isApplied
+    if (onNoSpace === undefined) await this.onNoSpace(calls, refusal)
+    else onNoSpace(calls, refusal)
+    return false
   }
 
   /**
@@ -334,7 +339,7 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
     const batchId = batchIdOf(session)
     const { acked } = this
     const reserving = usesReserve ? useReserve(this.log) : []
-    const batch = this.batchOf(calls, batchId, usesReserve)
+    const batch = this.batchOf(calls, batchId)
     const opsOf = (): Op[] => [
       createBatch(this.log, batch.commands, acked, batchId),
       ...(batch.ops ?? []),

@@ -306,7 +306,7 @@ export function checkpointText(
  * reached its size limit: a multi that creates an ephemeral may use a reserve above that limit.
  */
 export function useReserve({ path, kind }: LogRef): Op[] {
-  // Workers must also be able to empty a queue whose quota is full.
+  // A queue's log has a larger reserve, also beyond a quota (core/tree/leader/queue-space.ts).
   const ephemeral = joinPath(path, kind === 'queue' ? QUOTA_RESERVE_NAME : `${kind}-reserve`)
   return [op.create(ephemeral, '', { ephemeral: true }), op.delete(ephemeral)]
 }

@@ -113,6 +113,7 @@ function listedOf({ changedAt, ...fields }: Fields, contents: Contents): Listed 
   const data = Buffer.from(contents.value)
   const { error, stack, result, progress, startedAt = 0 } = parseNote(contents.note)
   const listed = { ...fields, value: data, data, error, stack }
+  if (fields.state === 'dead') listed.error ??= 'the state was full, so the error was not stored'
   if (fields.state !== 'completed') return { ...listed, state: fields.state }
   return {
     ...listed,

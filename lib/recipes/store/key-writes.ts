@@ -20,20 +20,17 @@ import type { Consumption } from './key-points.js'
 import { intervalChangeOf, pointsIn } from './key-table.js'
 import type { Result } from './key-table.js'
 import { PendingKeys } from './pending-keys.js'
-import { ResultEviction } from './result-eviction.js'
 
 export class KeyWrites extends LogWrites<Write, Result> {
   /** The keys with unfinished writes, not counting a `take`. */
   readonly pending: PendingKeys = new PendingKeys()
   protected readonly keepsOrder: boolean
   readonly #copy: KeyCopy
-  readonly #eviction: ResultEviction
 
   constructor(keySet: ReadableLog, copy: KeyCopy, hooks: BatchHooks) {
     super(keySet, copy, hooks)
     this.keepsOrder = keySet.kind === 'store'
     this.#copy = copy
-    this.#eviction = new ResultEviction(keySet, copy)
   }
 
   submit<T>(command: Command, convert: Convert<T>, options: CallOptions = {}): Promise<T> {
@@ -77,12 +74,8 @@ export class KeyWrites extends LogWrites<Write, Result> {
     return consumption
   }
 
-  protected freeSpace(): Promise<void> | undefined {
-    return this.#eviction.startFor(this.waiting)
-  }
-
-  protected admission(isFreeing: boolean): (call: Write) => number {
-    const refusals = this.#copy.capacity.refusals(isFreeing)
+  protected admission(): (call: Write) => number {
+    const refusals = this.#copy.capacity.refusals()
     return (call) => {
       // The previous batch may have used up the key's points.
       const refusal = this.refusalOf(call.command)
@@ -115,8 +108,18 @@ export class KeyWrites extends LogWrites<Write, Result> {
     this.#copy.readOrder.deliverWrite(call, result)
   }
 
-  protected mayUseReserve({ command: { kind } }: Write): boolean {
-    return kind === 'delete' || kind === 'clear'
+  /** Deletions free space, so they are retried with the reserve of a full state. */
+  protected async onNoSpace(calls: readonly Write[], error: unknown): Promise<void> {
+    const isDeletion = ({ command: { kind } }: Write): boolean =>
+      kind === 'delete' || kind === 'clear'
+    const deletions = calls.filter(isDeletion)
+    this.refuse(
+      calls.filter((call) => !isDeletion(call)),
+      error,
+    )
+    if (deletions.length === 0) return
+    log.debug('%s: retries the deletions with the reserve of the state', this.log.path)
+    await this.sendBatch(deletions, true, (rest, refusal) => this.refuse(rest, refusal))
   }
 
   protected onEnd(call: Write): void {

@@ -19,6 +19,7 @@ interface Write {
 export class FakeSession implements RemoteSession {
   readonly leaseAgeMs = 0
   readonly stateLimitBytes: number = Infinity
+  readonly stateBytes: number = 0
   readonly clusterId = 'c1'.repeat(16)
   readonly failover = { electionTimeoutMs: 3000, spansMachines: false }
   readonly id: number

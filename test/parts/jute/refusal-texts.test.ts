@@ -36,7 +36,10 @@ test('the answer about a lease has fixed bytes, to which a later release may add
   const [failover, clusterId] = [{ electionTimeoutMs: 3000, spansMachines: true }, 'ab'.repeat(16)]
   const bytes = Buffer.from(encodeLease(4.2, 2, failover, clusterId))
   t.is(bytes.toString('hex'), `00000005400000000000000000000bb801${clusterId}`)
-  t.deepEqual(decodeLease(Buffer.concat([bytes, bytes])), {
+  const sized = Buffer.from(encodeLease(4.2, 2, failover, clusterId, 1))
+  t.is(sized.toString('hex'), `${bytes.toString('hex')}3ff0000000000000`)
+  t.deepEqual(decodeLease(Buffer.concat([sized, bytes])), {
+    stateBytes: 1,
     ageMs: 5,
     stateLimitBytes: 2,
     failover,

@@ -5,6 +5,7 @@ import { acl, open } from '../../../lib/index.js'
 import type { Shared } from '../../../lib/index.js'
 import { startEnsemble } from '../../../lib/testing/ensemble.js'
 import { checkEnsembleOptions } from '../../../lib/testing/ensemble-options.js'
+import { clientOf } from '../recipes/queue/small-state.js'
 
 const LIMIT_BYTES = 2 ** 20
 const FULL = { code: 'QUOTA_EXCEEDED' }
@@ -37,69 +38,65 @@ async function start(t: ExecutionContext) {
   return { world, shared, zk, join, keep, fill }
 }
 
-test('a write evicts only as many results as it needs, the oldest of all queues', async (t) => {
-  const { zk, keep } = await start(t)
-  const kept = await keep('abbacdcdee')
-  t.is(await kept(), 'abbacdcdee')
-  await zk.create('/new', text(250_000))
-  t.is(await kept(), '---acdcdee')
-  await Promise.all([zk.setData('/new', text(350_000)), zk.create('/next', text(100_000))])
-  t.is(await kept(), '-----dcdee')
+test('results make way as the state fills, the oldest of the largest queues first', async (t) => {
+  const { world, shared, zk, keep } = await start(t)
+  const kept = await keep('abab')
+  await shared.queue('small').put(0, { id: 'a' })
+  await using _ = shared.queue('small').work(() => text(1000), { keepCompleted: { count: 9 } })
+  await world.advance(3000)
+  t.is(await kept(), 'abab')
+  await zk.create('/new', text(200_000))
+  await world.advance(3000)
+  t.is(await kept(), '-bab')
+  await zk.create('/next', text(500_000))
+  await world.advance(3000)
+  t.is(await kept(), '----')
+  t.is(await shared.queue('small').result('a'), text(1000))
 })
 
-test('a write that fails anyway evicts no result', async (t) => {
-  const { zk, keep } = await start(t)
-  const kept = await keep('abcde')
-  await zk.create('/large', text(400_000))
-  await t.throwsAsync(zk.create('/larger', text(700_000)), FULL)
-  await t.throwsAsync(zk.create('/large', text(200_000)), { code: 'NODE_EXISTS' })
-  t.is(await kept(), 'abcde')
-})
+for (const kind of ['replica', 'client'])
+  test(`a ${kind} evicts the results of a queue that no process has open`, async (t) => {
+    const { world, shared, keep } = await start(t)
+    await keep('aabb')
+    await shared.close()
+    const session = kind === 'client' ? await clientOf(world) : await world.join(2)
+    const { zk: other } = await open({ session })
+    await other.create('/new', text(500_000))
+    await world.advance(10_000)
+    await t.notThrowsAsync(other.create('/next', text(400_000)))
+  })
 
 test('no result is evicted in its first second', async (t) => {
-  const { world, zk, keep } = await start(t)
-  const kept = await keep('abcd', 0)
-  await t.throwsAsync(zk.create('/new', text(700_000)), FULL)
+  const { world, shared, zk, keep } = await start(t)
+  const kept = await keep('aa', 0)
+  await zk.create('/new', text(600_000))
+  await t.throwsAsync(shared.queue('a').put(text(50_000)), FULL)
+  t.is(await kept(), 'aa')
   await world.advance(1000)
-  await zk.create('/new', text(700_000))
-  t.is(await kept(), '-bcd')
+  await shared.queue('a').put(text(50_000))
 })
 
 test('results that are too young for an eviction leave space for other writes', async (t) => {
   const { zk, keep } = await start(t)
-  await t.throwsAsync(keep('abcdefghij', 0), { message: /three quarters full/ })
+  await t.throwsAsync(keep('abcdefghij', 0), { code: 'NO_RESULT', message: /QUOTA_EXCEEDED/ })
   await zk.create('/new', text(150_000))
 })
 
-test('a quota evicts no result', async (t) => {
+test("a queue's quota evicts only its own results, and only as many as a job needs", async (t) => {
   const { shared, zk, keep } = await start(t)
   const kept = await keep('aabb')
   await zk.setQuota('/queues/b', { hardBytes: 250_000 })
-  await t.throwsAsync(shared.queue('b').put(text(100_000)), FULL)
-  t.is(await kept(), 'aabb')
+  await shared.queue('b').put(text(100_000))
+  t.is(await kept(), 'aa-b')
 })
 
-test('results that an ACL protects are neither evicted nor counted as free space', async (t) => {
-  const { zk, keep, fill } = await start(t)
-  const kept = await keep('aabbc')
-  for (const name of 'ab') await zk.setACL(`/queues/${name}/completed`, acl.readOnly)
-  await fill()
-  t.is(await kept(), 'aabb-')
-  t.is(zk.access.stateBytes, zk.scope.state.bytes)
-})
-
-test("a program's own znodes are never evicted, whatever their names", async (t) => {
-  const { shared, zk, keep, fill } = await start(t)
-  await zk.create('/completed', '')
-  await zk.create('/completed/1700000000000.7', JSON.stringify({ createdAt: text(100_000) }))
-  await keep('abcde')
-  const [a, b] = [await shared.queue('a').get('0'), await shared.queue('b').get('1')]
-  await zk.setData(a!.path, text(100_000))
-  await zk.create(`${b!.path}/note`, '')
-  await fill()
-  for (const path of [a!.path, b!.path, '/completed/1700000000000.7'])
-    t.truthy(await zk.exists(path))
-  t.falsy(await shared.queue('c').get('2'))
+test('results that an ACL protects stay, and the others make way', async (t) => {
+  const { world, zk, keep } = await start(t)
+  const kept = await keep('aabb')
+  await zk.setACL('/queues/a/log', acl.readOnly)
+  await zk.create('/new', text(500_000))
+  await world.advance(3000)
+  t.is(await kept(), 'aa--')
 })
 
 test('a failed job keeps its error in a state that results have filled', async (t) => {
@@ -115,7 +112,7 @@ test('a failed job keeps its error in a state that results have filled', async (
 
 for (const source of ['function', 'job'] as const) {
   test(`the retry delay of a ${source} outlasts its worker in a full state`, async (t) => {
-    const { world, shared, zk, join, fill } = await start(t)
+    const { world, shared, join, fill } = await start(t)
     const queue = shared.queue('hooks')
     const [own, retryDelay] = source === 'job' ? [60_000, 0] : [undefined, () => 60_000]
     for (const id of ['a', 'b']) await queue.put(id, { retryDelay: own })
@@ -137,12 +134,10 @@ for (const source of ['function', 'job'] as const) {
     t.deepEqual(attempts, [1, 1])
     await world.advance(2000)
     t.deepEqual(attempts, [1, 1, 2, 2])
-    await world.advance(20_000)
-    t.is(await zk.exists('/queues/hooks/retries'), null)
   })
 }
 
-test('a worker keeps a retry delay that a full quota lets nobody store', async (t) => {
+test('a full quota shortens no retry delay', async (t) => {
   const { world, shared, zk } = await start(t)
   const queue = shared.queue('hooks')
   await queue.put(0)
@@ -175,16 +170,6 @@ test('a failure in a full state counts, with its delay, although the session clo
   t.like(await (await join(2)).queue('hooks').get('a'), { attempts: 1, state: 'delayed' })
 })
 
-test('the failures of large jobs evict no result', async (t) => {
-  const { world, shared, keep } = await start(t)
-  const kept = await keep('abcabc')
-  const queue = shared.queue('hooks')
-  for (let count = 0; count < 4; count++) await queue.put(text(100_000))
-  queue.work(() => Promise.reject(new Error('down')), { concurrency: 4, retryDelay: 60_000 })
-  await world.advance(2000)
-  t.is(await kept(), 'abcabc')
-})
-
 test("a job's retry delay in a full state holds up no other job", async (t) => {
   const { world, shared, join, fill } = await start(t)
   const queue = shared.queue('hooks')
@@ -201,72 +186,34 @@ test("a job's retry delay in a full state holds up no other job", async (t) => {
   t.deepEqual(retried, ['urgent'])
 })
 
-test('only 100 retry delays of a queue use the reserve, and the worker keeps the others', async (t) => {
-  const { world, shared, zk, fill } = await start(t)
+test('a full state stores the retry delays of all jobs, and leaves its reserve to locks', async (t) => {
+  const { world, shared, zk, join, fill } = await start(t)
   const queue = shared.queue('hooks')
   await Promise.all(Array.from({ length: 150 }, (_, id) => queue.put(0, { id: `${id}` })))
   await fill()
+  for (const path of ['/a', '/b']) await zk.create(path, text(700_000), { ephemeral: true })
   const options = { concurrency: 150, retryDelay: () => 60_000 }
   queue.work(() => Promise.reject(new Error('down')), options)
   await world.advance(10_000)
-  // The other child is the worker's registration.
-  t.like(await zk.exists('/queues/hooks/retries'), { numChildren: 101 })
-  t.like(await queue.get('149'), { attempts: 1 })
+  const other = (await join(2)).queue('hooks')
+  t.like(await other.counts(), { delayed: 150 })
+  t.like(await other.get('149'), { attempts: 1 })
   t.true(await queue.runNow('0'))
-})
-
-test('retry delays leave a part of the reserve to locks', async (t) => {
-  const { world, shared, zk, fill } = await start(t)
-  await shared.queue('hooks').put(0, { id: 'a', retryDelay: 60_000 })
-  await fill()
-  for (const path of ['/a', '/b']) await zk.create(path, text(700_000), { ephemeral: true })
-  shared.queue('hooks').work(() => Promise.reject(new Error('down')))
-  await world.advance(5000)
-  t.like(await zk.exists('/queues/hooks/retries'), { numChildren: 1 })
-  t.like(await shared.queue('hooks').get('a'), { attempts: 1 })
-})
-
-test('the retry delays of many queues leave the reserve to 1,000 dead letters', async (t) => {
-  const { world, shared, zk, fill } = await start(t)
-  const queues = Array.from('abcde', (name) => shared.queue(name))
-  for (const queue of queues) await Promise.all(Array.from({ length: 100 }, () => queue.put(0)))
-  await fill()
-  for (const queue of queues) {
-    queue.work(() => Promise.reject(new Error('down')), { concurrency: 50, retryDelay: () => 1e6 })
-    await world.advance(1000)
-  }
-  const usedBytes = zk.scope.state.bytes - LIMIT_BYTES
-  t.true(usedBytes < 250_000, `${usedBytes} bytes of the reserve are used`)
+  await t.notThrowsAsync(zk.create('/c', text(600_000), { ephemeral: true }))
 })
 
 // The budget of the heap belongs to the thread.
-test.serial(
-  'a store that needs the heap evicts the oldest results, and a cache does not',
-  async (t) => {
-    const { world, shared, zk } = await start(t)
-    const queues = [shared.queue('a'), shared.queue('b')]
-    for (const queue of queues) {
-      await using _ = queue.work(() => 1, { concurrency: 100, keepCompleted: { count: 1000 } })
-      await Promise.all(Array.from({ length: 400 }, (_item, id) => queue.put(0, { id: `${id}` })))
-      await queue.result('399')
-    }
-    await world.advance(2000)
-    zk.scope.core.localState.heapBytes = 700_000
-    const kept = () =>
-      queues.map(({ path }) => zk.scope.state.results.folders.get(`${path}/completed`)?.paths.size)
-    const cache = shared.store('cache', { evict: true })
-    for (let key = 0; key < 15; key++) await cache.set(`${key}`, text(10_000))
-    t.deepEqual(kept(), [400, 400])
-    await cache.clear()
-    for (let key = 0; key < 15; key++) await shared.store('logins').set(`${key}`, text(10_000))
-    t.deepEqual(kept(), [400 - 256, 400])
-    // Another request sends the batch early, and an ACL protects the older results.
-    await zk.setACL('/queues/a/completed', [{ scheme: 'world', id: 'anyone', perms: 1 }])
-    const addCarts = async (): Promise<void> => {
-      for (let key = 0; key < 100; key++)
-        await Promise.all([shared.store('carts').set(`${key}`, text(10_000)), zk.setData('/', '')])
-    }
-    await t.throwsAsync(addCarts, FULL)
-    t.deepEqual(kept(), [400 - 256, 400 - 256])
-  },
-)
+test.serial('results make way for a store that needs the heap', async (t) => {
+  const { world, shared, zk } = await start(t)
+  zk.scope.core.localState.heapBytes = 500_000
+  const queue = shared.queue('a')
+  await using _ = queue.work(() => 1, { concurrency: 100, keepCompleted: { count: 1000 } })
+  await Promise.all(Array.from({ length: 400 }, (_item, id) => queue.put(0, { id: `${id}` })))
+  await world.advance(3000)
+  t.truthy(await queue.get('100'))
+  for (let key = 0; key < 15; key++) {
+    await shared.store('logins').set(`${key}`, text(10_000))
+    await world.advance(1000)
+  }
+  t.deepEqual([await queue.get('100'), await queue.result('399')], [undefined, 1])
+})

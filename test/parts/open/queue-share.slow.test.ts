@@ -71,7 +71,7 @@ for (const [state, attempts, kind] of [
   test(`a full queue whose jobs all fail and are ${state} leaves space for other data`, async (t) => {
     const { world, shared, checkOtherWrites } = await start(t, kind)
     const queue = shared.queue('mails')
-    await Promise.allSettled(Array.from({ length: 650 }, () => queue.put(text(500))))
+    await Promise.allSettled(Array.from({ length: 1300 }, () => queue.put(text(500))))
     const { waiting } = await queue.counts()
     const options = { attempts, concurrency: 20, retryDelay: () => 1e7 }
     const worker = queue.work(() => Promise.reject(new Error(text(1000))), options)
@@ -94,17 +94,16 @@ test('several full queues leave space for other data, and for another queue', as
   await checkOtherWrites()
 })
 
-test('kept results take nothing from the share of a queue', async (t) => {
+test('kept results make way for the jobs of another queue', async (t) => {
   const { world, shared, checkOtherWrites } = await start(t)
   for (const name of 'abcdefghij') {
     const queue = shared.queue(name)
     await using _ = queue.work(() => text(100_000), { keepCompleted: { count: 1 } })
-    // The end of a delay moves a job, whose result must still be recognized.
-    await queue.put(0, { delay: 10 })
+    await queue.put(0)
     await world.advance(2000)
   }
   const count = await flood(t, shared.queue('mails'))
-  t.true(count > 70 && count < 82, `${count}`)
+  t.true(count > 70 && count < 88, `${count}`)
   await checkOtherWrites()
 })
 

@@ -44,7 +44,7 @@ test('the limit sees the data of a write once, before and after its commit', (t)
   proposed.add(1, { bytes: 700, dataBytes: 50 })
   Object.assign(tree, { bytes: 1700, dataBytes: 150 })
   proposed.prune(1)
-  proposed.missingBytesFor({ bytes: 0, dataBytes: 0 })
+  proposed.after({ bytes: 0, dataBytes: 0 })
   t.deepEqual(seen, [tree, tree])
 })
 

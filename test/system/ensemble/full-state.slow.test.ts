@@ -144,9 +144,9 @@ test.serial(
     const options = { maxStateBytes: 3 * 2 ** 20, timeout: 60_000, onError: nothing }
     await using shared = await open({ dir: temporaryDirectory(t), ...options })
     const queue = shared.queue('mails')
-    await Promise.allSettled(Array.from({ length: 4500 }, () => queue.put('a mail')))
+    await Promise.allSettled(Array.from({ length: 9000 }, () => queue.put('a mail')))
     const { waiting } = await queue.counts()
-    t.true(waiting > 2500 && waiting < 4500)
+    t.true(waiting > 5000 && waiting < 9000)
     await fillRest(shared)
     queue.work(() => Promise.reject(LONG_ERROR), { attempts: 2, retryDelay: 1, concurrency: 2000 })
     await allBuried(queue, waiting)
@@ -190,9 +190,6 @@ test('the first dead letter finds free space although ephemerals have filled the
   const queue = new recipes.Queue(shared.zk, '/mails')
   await queue.put('a mail')
   const item = await queue.takeLocked()
-  // The deletion of the queue's keep-alive znode would free space.
-  const children = (): string[] => shared.zk.getChildrenSync('/mails/temporary').children
-  await eventually('only the item is left', () => children().length === 1)
   const options = { ephemeral: true, sequential: true }
   await Promise.allSettled(Array.from({ length: 5000 }, () => shared.zk.create('/e', '', options)))
   await t.throwsAsync(shared.zk.create('/e', '', options), { code: 'QUOTA_EXCEEDED' })
@@ -212,7 +209,9 @@ test('a queue can be paused, retried, paced and cleared in a full state', async 
   await Promise.allSettled(Array.from({ length: 600 }, (_, n) => shared.zk.create(`/${n}`)))
   await queue.pause()
   t.deepEqual([await queue.retryAll(), await queue.runNow('later')], [20, true])
-  await t.throwsAsync(queue.put('longer', { id: '1', replace: true }), { code: 'QUOTA_EXCEEDED' })
+  await t.throwsAsync(queue.put('longer'.repeat(20_000), { id: '1', replace: true }), {
+    code: 'QUOTA_EXCEEDED',
+  })
   await queue.resume()
   await runOnce((job) => queue.work(job, { rate: { limit: 1, interval: 3_600_000 } }))
   t.is(await queue.clear('waiting'), 20)

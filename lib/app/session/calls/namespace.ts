@@ -146,6 +146,7 @@ export class Namespace implements WatchOwner, Requester {
           | 'mtime'
           | 'dataLength'
           | 'childPaths'
+          | 'childBytes'
         >
       >
     | undefined {

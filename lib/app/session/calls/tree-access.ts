@@ -51,10 +51,7 @@ export interface ZnodeWatch {
 }
 
 export interface TreeAccess extends StatReader {
-  /**
-   * The size of the state, without the kept results that the leader would evict for a write;
-   * `undefined` if it is unknown, as on a client.
-   */
+  /** The size of the state; `undefined` on a client. */
   readonly stateBytes: number | undefined
 
   /**

@@ -61,8 +61,6 @@ export class Overlay implements Store {
   /** The usage of all quotas after all proposed txns. */
   readonly quotas: Quotas
   readonly proposedSize: ProposedSize
-  /** Above 0 if the state's limit has refused a write since `begin`. */
-  missingBytes = 0
   readonly #znodes = new TransientMap<string, ProposedZnode>()
   readonly #sessions: Map<SessionId, OverlaySession> = new Map()
   readonly #origins: Map<string, OverlaySession> = new Map()
@@ -131,7 +129,6 @@ export class Overlay implements Store {
     assert(zxid > this.#lastZxid, 'txns must be prepared in zxid order')
     assert(zxid > this.tree.lastZxid, 'a txn must be proposed before the tree applies it')
     this.#zxid = zxid
-    this.missingBytes = 0
   }
 
   end(): void {

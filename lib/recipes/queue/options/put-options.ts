@@ -47,6 +47,14 @@ export interface PutOptions extends TimeoutOptions {
    * failure, up to an hour. Overrides the consumer's option.
    */
   readonly retryDelay?: number | undefined
+  /**
+   * A positive integer. The call rejects with `QUOTA_EXCEEDED` if the queue already has this many
+   * waiting, delayed and running items. The bound is exact, also for concurrent calls of many
+   * processes, but applies only to this call. A duplicate id or a replacement is never refused.
+   *
+   * @default Infinity
+   */
+  readonly maxLength?: number | undefined
 }
 
 /** The options of `put` for an item with an id, which allows deduplication and debouncing. */
@@ -78,6 +86,7 @@ export const PUT_OPTIONS: OptionSet<PutOnceOptions> = {
   replace: true,
   attempts: true,
   retryDelay: true,
+  maxLength: true,
   signal: true,
   timeout: true,
 }
@@ -85,6 +94,7 @@ export const PUT_OPTIONS: OptionSet<PutOnceOptions> = {
 /** @throws TypeError (`BAD_ARGUMENTS`) if an option is invalid. */
 export function checkPut(options: Partial<PutOnceOptions>): { priority: number; delayMs: number } {
   const { priority = PRIORITY_DEFAULT, id, key, attempts, retryDelay, replace } = options
+  const { maxLength = Infinity } = options
   const delay = delayOf(options)
   checkInteger('priority', priority, PRIORITY_MAX, 0)
   checkDuration('delay', delay, 0, DELAY_MS_MAX)
@@ -92,6 +102,7 @@ export function checkPut(options: Partial<PutOnceOptions>): { priority: number; 
   if (key !== undefined) checkText("option 'key'", key)
   if (attempts !== undefined) checkCount('attempts', attempts)
   if (retryDelay !== undefined) checkDuration('retryDelay', retryDelay, 0, RETRY_DELAY_MS_MAX)
+  if (maxLength !== Infinity) checkInteger('maxLength', maxLength, Number.MAX_SAFE_INTEGER, 1)
   checkBoolean('replace', replace)
   if (replace === true && id === undefined)
     throw badArguments("option 'replace' needs the option 'id'")

@@ -28,7 +28,7 @@ export type ScheduleTimes =
     }
 
 /** The options of a queue's `schedule`. Those that `put` also has apply to each job. */
-export interface QueueScheduleOptions extends Omit<PutOptions, 'delay'> {
+export interface QueueScheduleOptions extends Omit<PutOptions, 'delay' | 'maxLength'> {
   /**
    * The IANA name of the cron expression's time zone, such as `Europe/Berlin`. An abbreviation such
    * as `BST` is refused.

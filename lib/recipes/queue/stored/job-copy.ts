@@ -1,7 +1,6 @@
 /**
  * A process's in-memory copy of the jobs of one queue, with the order in which they are offered.
  */
-import { heapBudget } from '../../common/budgets.js'
 import type { Stat } from '../../common/persistent-watch.js'
 import { LogCopy } from '../../log/log-copy.js'
 import type { CheckpointHead, CommandBatch } from '../../log/log-znodes.js'
@@ -11,9 +10,7 @@ import { JobOrder } from '../table/job-order.js'
 import type { Head, Row } from '../table/job-records.js'
 import { JobTable } from '../table/job-table.js'
 import type { Job, Segment } from '../table/job.js'
-
-/** A job takes about this many times its bytes in a checkpoint. */
-const HEAP_FACTOR = 3
+import { TableLimit } from './table-limit.js'
 
 export class JobCopy extends LogCopy<JobTable, Result> {
   order: JobOrder = new JobOrder(this.table)
@@ -23,9 +20,9 @@ export class JobCopy extends LogCopy<JobTable, Result> {
   onUnused: ((segment: Segment) => void) | undefined
   /** The ids of this process's batches in flight. */
   readonly ownBatches: Set<string | number> = new Set()
+  readonly limit: TableLimit = new TableLimit(this.log.session)
   protected readonly isObserved = false
   #isOwnBatch = false
-  #heapBytes = 0
 
   override close(): void {
     this.count(undefined)
@@ -67,9 +64,6 @@ export class JobCopy extends LogCopy<JobTable, Result> {
   }
 
   protected count(table: JobTable | undefined): void {
-    const isLimited = this.log.session.scope.state.heapBytes !== Infinity
-    const heapBytes = isLimited ? HEAP_FACTOR * (table?.bytes ?? 0) : 0
-    heapBudget.usedBytes += heapBytes - this.#heapBytes
-    this.#heapBytes = heapBytes
+    this.limit.count(table)
   }
 }

@@ -6,39 +6,38 @@ import { parentOf } from '../../../core/protocol/path.js'
 import { handled } from '../../../app/api/deferred.js'
 import { op } from '../../../app/api/op.js'
 import type { Op } from '../../../app/api/op.js'
+import { stateBytesOf } from '../../common/budgets.js'
+import { lastingReserveOps } from '../../common/reserve.js'
 import { BatchedCall } from '../../common/timeouts.js'
 import type { CallLimits } from '../../common/timeouts.js'
 import type { LogWrite, Read } from '../../log/log-calls.js'
 import { LogWrites } from '../../log/log-writes.js'
 import type { Batch, BatchHooks } from '../../log/log-writes.js'
+import { useReserve } from '../../log/log-znodes.js'
 import type { ReadableLog } from '../../log/log-znodes.js'
 import { VERSION } from '../table/commands.js'
-import type { Command, Header, Result } from '../table/commands.js'
+import type { Command, Header, Put, Replace, Result } from '../table/commands.js'
 import type { JobCopy } from './job-copy.js'
+import type { QueueSpace } from './queue-space.js'
+import {
+  RefusedBatches,
+  addsJob,
+  mayUseReserve,
+  queueFullError,
+  shorten,
+} from './refused-batches.js'
 import { segmentPath } from './segments.js'
+import type { Room } from './table-limit.js'
 
 /** A worker copies a whole segment to read one value of it. */
 const BATCH_BYTES_MAX = 128 * 1024
 /** An upper bound for a command without its texts, its options and its offered jobs. */
 const COMMAND_BYTES = 100
 const RECORD_NOTE_BYTES_MAX = 200
-/** Without these commands, a full queue could not be emptied. */
-const FREEING = new Set<Command[0]>([
-  'take',
-  'complete',
-  'fail',
-  'expire',
-  'backOff',
-  'excuse',
-  'bury',
-  'release',
-  'leave',
-  'cancel',
-  'remove',
-  'trim',
-  'pause',
-  'resume',
-])
+/** The approximate bytes of a job in a checkpoint. */
+const ROW_BYTES = 100
+/** From this share of the state's limit on, a batch asks for the reserve at its first attempt. */
+const FULL_SHARE = 0.95
 
 export type Payload = string | Uint8Array
 
@@ -47,10 +46,13 @@ export class JobWrite implements LogWrite {
   /** If this is a function, it is called when the batch is sent. `undefined` writes nothing. */
   command: Command | (() => Command | undefined)
   /** It has as many bytes as the command says. */
-  readonly payload: Payload | undefined
+  payload: Payload | undefined
   ops: readonly Op[] | undefined
   /** True if the payload was left out, because the state or a quota is full. */
   isWithoutPayload = false
+  /** These two belong to refused-batches.ts. */
+  isShortened = false
+  wasRefused = false
   /** These two are those of its batch. */
   batchId = ''
   zxid = 0
@@ -84,9 +86,17 @@ export class JobWrites extends LogWrites<JobWrite, Result> {
   readonly #copy: JobCopy
   /** A timeout names the queue, and not its log. */
   readonly #target: Pick<ReadableLog, 'session' | 'path'>
+  readonly #refused: RefusedBatches<JobWrite>
+  /** The new jobs in the batches that are sent without waiting for earlier ones. */
+  #jobsInFlight = 0
 
-  constructor(log: ReadableLog, copy: JobCopy, hooks: BatchHooks) {
+  constructor(log: ReadableLog, copy: JobCopy, space: QueueSpace, hooks: BatchHooks) {
     super(log, copy, hooks)
+    this.#refused = new RefusedBatches(log, space, {
+      attempt: (calls, usesReserve) => this.#attempt(calls, usesReserve),
+      refuse: (calls, error) => this.refuse(calls, error),
+      isSending: () => copy.ownBatches.size > 0,
+    })
     this.#copy = copy
     this.#target = { session: log.session, path: parentOf(log.path) }
   }
@@ -121,41 +131,74 @@ export class JobWrites extends LogWrites<JobWrite, Result> {
 
   /** For a command whose failure needs no handling, because its need is found again. */
   send(command: Command, payload?: Payload): Promise<Result> {
+    // A session that is closing gets no second try.
+    if (command[0] === 'leave') return handled(this.sendWith(useReserve(this.log), command))
     return handled(this.submit(command, payload).result)
   }
 
+  /** Writes a command that frees space at once, ahead of the waiting calls. */
+  async sendAhead(command: Command): Promise<Result> {
+    const write = new JobWrite(new BatchedCall(this.#target, {}, this.onDrop), command, undefined)
+    const result = handled(write.result)
+    await this.sendBatch([write], true, (calls, error) => this.refuse(calls, error))
+    return result
+  }
+
   protected admission(): (call: JobWrite) => number {
+    let room: Room | undefined
+    let jobs = this.#jobsInFlight
     return (call) => {
       const command = typeof call.command === 'function' ? call.command() : call.command
       if (command === undefined) call.answer.resolve(false)
       else call.command = command
+      if (command !== undefined && addsJob(call)) {
+        room ??= this.#copy.limit.room()
+        if (ROW_BYTES * ++jobs > room.bytes && !this.#hasId(command as Put | Replace))
+          call.answer.reject(queueFullError(this.#target.path, room.limit))
+      }
       return command === undefined ? 0 : bytesAtMost(command, call.payload)
     }
   }
 
-  protected batchOf(calls: readonly JobWrite[], batchId: string, usesReserve: boolean): Batch {
+  #hasId([, , id]: Put | Replace): boolean {
+    const state = id === null ? undefined : this.#copy.table.find(id)?.state
+    return state === 'waiting' || state === 'running'
+  }
+
+  protected batchOf(calls: readonly JobWrite[], batchId: string): Batch {
+    const { log } = this
+    const isFull = stateBytesOf(log.session) > FULL_SHARE * log.session.origin.stateLimitBytes()
+    const reserves = isFull && calls.length > 0 && calls.every(mayUseReserve)
+    if (reserves) calls.forEach(shorten)
     let segmentBytes = 0
+    let addsJobs = false
+    let isShortened = false
     const commands = calls.map((call) => {
       const command = call.command as Command
       call.batchId = batchId
       if (call.payload === undefined) return command
-      // An error or a result would stay, and exhaust the reserve.
-      call.isWithoutPayload = usesReserve
-      if (usesReserve) return (command as readonly unknown[]).with(1, 0)
+      isShortened ||= call.isShortened
       if (isInRecord(call)) return ['complete', 0, command[2], command[3], command[4], call.payload]
       segmentBytes += command[1] as number
+      addsJobs ||= addsJob(call)
       return command
     })
     const header: Header = [VERSION, segmentBytes]
-    const batch = { commands: calls.length > 0 ? [header, ...commands] : [], results: calls.length }
     if (calls.length > 0) this.#copy.ownBatches.add(batchId)
-    const onRefused = (): void => void this.#copy.ownBatches.delete(batchId)
-    if (segmentBytes === 0) return { ...batch, onRefused }
-    const acl = this.log.source.childAcl()
-    const segment = op.create(segmentPath(this.log, batchId), segmentOf(calls, segmentBytes), {
-      acl,
-    })
-    return { ...batch, ops: [segment], onRefused }
+    // The leader recognizes these operations by their order (core/protocol/queue-writes.ts).
+    const ops: Op[] = addsJobs ? [op.check(log.path)] : []
+    if (segmentBytes > 0) {
+      const acl = log.source.childAcl()
+      ops.push(op.create(segmentPath(log, batchId), segmentOf(calls, segmentBytes), { acl }))
+    }
+    if (isShortened && segmentBytes > 0) ops.push(...lastingReserveOps(log.path))
+    else if (isShortened || reserves) ops.push(...useReserve(log))
+    return {
+      commands: calls.length > 0 ? [header, ...commands] : [],
+      results: calls.length,
+      ops,
+      onRefused: () => void this.#copy.ownBatches.delete(batchId),
+    }
   }
 
   protected deliver(call: JobWrite, result: Result, zxid: number): void {
@@ -163,23 +206,33 @@ export class JobWrites extends LogWrites<JobWrite, Result> {
     call.answer.resolve(result)
   }
 
-  protected mayUseReserve({ command }: JobWrite): boolean {
-    return FREEING.has((command as Command)[0])
+  protected async onNoSpace(calls: readonly JobWrite[], error: unknown): Promise<void> {
+    this.writer.retrying += 1
+    await this.#refused.retry(calls, error)
+    this.writer.retrying -= 1
   }
 
-  protected onEnd({ batchId }: JobWrite): void {
-    this.#copy.ownBatches.delete(batchId)
+  async #attempt(calls: readonly JobWrite[], usesReserve: boolean): Promise<unknown> {
+    let refusal: unknown
+    await this.sendBatch(calls, usesReserve, (_, error) => (refusal = error))
+    return refusal
+  }
+
+  protected onEnd(call: JobWrite): void {
+    this.#copy.ownBatches.delete(call.batchId)
+    if (this.writer.retrying > 0 && call.batchId !== '') this.#refused.onEnd(call)
   }
 
   protected isRefusal(): boolean {
     return false
   }
 
-  protected freeSpace(): undefined {}
   protected onUnreadable(): undefined {}
 
-  protected reserve(): () => void {
-    return () => undefined
+  protected reserve(calls: readonly JobWrite[]): () => void {
+    const jobs = calls.filter(addsJob).length
+    this.#jobsInFlight += jobs
+    return () => void (this.#jobsInFlight -= jobs)
   }
 }
 

@@ -32,6 +32,7 @@ import type { Job } from '../table/job.js'
 import { JobCopy } from './job-copy.js'
 import { JobWrites } from './job-writes.js'
 import { packSegments } from './packing.js'
+import { QueueSpace } from './queue-space.js'
 import { Segments } from './segments.js'
 
 /** A session keeps its copy this long after its last use, and a large one longer. */
@@ -71,6 +72,7 @@ export class OpenQueue {
   ownersGone = 0
   readonly #compactor: Compactor
   readonly #gate: ConversionGate
+  readonly #space: QueueSpace
   readonly #listeners = new Set<QueueListener>()
   readonly #urgency = new Urgency()
   readonly #stops: (() => void)[] = []
@@ -90,9 +92,16 @@ export class OpenQueue {
     this.segments = new Segments(ref)
     this.#compactor = new Compactor(this.log, this.copy, {
       acked: () => this.writes.acked,
+      logBytesMax: () => this.#space.logBytesMax,
       begin: () => () => void this.#tidy(),
     })
-    this.writes = new JobWrites(this.log, this.copy, {
+    this.#space = new QueueSpace(session, {
+      copy: this.copy,
+      compactor: this.#compactor,
+      segments: this.segments,
+      trim: (command) => this.writes.sendAhead(command),
+    })
+    this.writes = new JobWrites(this.log, this.copy, this.#space, {
       beforeWrite: () => this.#compactor.beforeWrite(),
       afterWrite: () => undefined,
     })
@@ -232,6 +241,7 @@ export class OpenQueue {
     })
     this.#stops.push(stop, perPath(session, OpenQueue, 'namespace').set(this.path, this))
     this.#gate.check()
+    this.#stops.push(this.#space.open())
     this.#lastCheck.baseAt = session.clock.mono()
     this.#timer = session.clock.setTimer(CHECK_MS, this.#onTimer)
   }
@@ -278,6 +288,7 @@ export class OpenQueue {
     const baseAt = base === this.#lastCheck.base ? this.#lastCheck.baseAt : now
     this.#lastCheck = { position, base, baseAt }
     dropReplies(this.log, copy.replies, table.time)
+    if (table.completed.size > 0) void this.#space.evict()
     // An empty batch acknowledges this writer's results, which would keep a checkpoint.
     if (isQuiet && table.rows.size === 0) {
       const holdsOthersUp = copy.replies.size > 1 && writes.acked !== undefined

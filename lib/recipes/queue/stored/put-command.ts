@@ -13,7 +13,7 @@ export function putCommand(
   trace?: Carrier,
 ): Put | Replace {
   const { priority, delayMs } = checkPut(options)
-  const { id = null, key = null, attempts, retryDelay } = options
+  const { id = null, key = null, attempts, retryDelay, maxLength = Infinity } = options
   const carrier = trace && storedCarrierOf(trace)
   const command: Put | Replace =
     options.replace === true
@@ -27,8 +27,10 @@ export function putCommand(
           options.priority !== undefined,
         ]
       : ['put', bytes, id, key, priority, delayMs]
-  if ((attempts ?? retryDelay ?? carrier) === undefined) return command
-  return [...command, { attempts, retryDelay, carrier }] as unknown as Put | Replace
+  const stored =
+    (attempts ?? retryDelay ?? carrier) === undefined ? null : { attempts, retryDelay, carrier }
+  if (maxLength !== Infinity) return [...command, stored, maxLength] as unknown as Put | Replace
+  return stored === null ? command : ([...command, stored] as unknown as Put | Replace)
 }
 
 /**

@@ -13,7 +13,10 @@ import type { JobOptions, JobState } from './job.js'
 /** The version of the commands and of the rows of a checkpoint. */
 export const VERSION = 1
 
-/** Adds a job, unless one with its id is waiting or running. Returns its number, or 0. */
+/**
+ * Adds a job, unless one with its id is waiting or running. Returns its number, or 0; or `'full'`
+ * if `maxLength` jobs are unfinished.
+ */
 export type Put = readonly [
   kind: 'put',
   bytes: number,
@@ -21,7 +24,8 @@ export type Put = readonly [
   key: string | null,
   priority: number,
   delayMs: number,
-  options?: JobOptions,
+  options?: JobOptions | null,
+  maxLength?: number,
 ]
 
 /**
@@ -36,7 +40,8 @@ export type Replace = readonly [
   priority: number,
   delayMs: number | null,
   mustMatchPriority: boolean,
-  options?: JobOptions,
+  options?: JobOptions | null,
+  maxLength?: number,
 ]
 
 /**
@@ -48,8 +53,8 @@ export type Replace = readonly [
 export type Take = readonly [kind: 'take', owner: string, count: number, offered: readonly number[]]
 
 /**
- * Ends a job with success, and keeps it if there is a note, here or in the segment. That also holds after its run has been
- * lost, while the job waits with the same version.
+ * Ends a job with success, and keeps it if there is a note, here or in the segment. That also holds
+ * after its run has been lost, while the job waits with the same version.
  */
 export type Complete = readonly [
   kind: 'complete',
@@ -134,7 +139,7 @@ export type Command =
   | readonly [kind: 'move', bytes: number, job: number, segment: string, start: number]
 
 /** The commands that are not described above return whether they had an effect. */
-export type Result = boolean | number | 'conflict' | readonly number[]
+export type Result = boolean | number | 'conflict' | 'full' | readonly number[]
 
 /** The commands of a batch, after a header. A batch without commands has no header either. */
 export type StoredCommands = readonly [] | readonly [Header, ...Command[]]

@@ -152,14 +152,17 @@ export class JobTable extends JobRecords {
     return typeof target === 'string' ? this.byId.get(target) : this.#inVersion(...target)
   }
 
-  #put([, , id, key, priority, delayMs, options]: Put, value: Slice | undefined): number {
+  #put(command: Put, value: Slice | undefined): number | 'full' {
+    const [, , id, key, priority, delayMs, options, maxLength] = command
     if (id !== null && this.byId.has(id)) return 0
+    if (maxLength && this.jobs.size - this.dead.size - this.completed.size >= maxLength)
+      return 'full'
     const job = new Job(++this.lastNumber, id ?? undefined, key ?? undefined, priority, this.#wall)
     job.version = this.#batchId
     job.queuedAt = job.dueAt = this.time + delayMs
     job.turn = job.number
     job.value = value
-    job.options = options
+    job.options = options ?? undefined
     this.add(job)
     return job.number
   }
@@ -183,17 +186,17 @@ export class JobTable extends JobRecords {
   }
 
   #replace(command: Replace, value: Slice | undefined): Result {
-    const [, bytes, id, key, priority, delayMs, mustMatchPriority, options] = command
+    const [, bytes, id, key, priority, delayMs, mustMatchPriority, options, maxLength] = command
     const job = this.byId.get(id)
     if (job === undefined)
-      return this.#put(['put', bytes, id, key, priority, delayMs ?? 0, options!], value)
+      return this.#put(['put', bytes, id, key, priority, delayMs ?? 0, options!, maxLength!], value)
     if ((key !== null && key !== job.key) || (mustMatchPriority && priority !== job.priority))
       return 'conflict'
     this.beforeChange(job)
     this.setSlice(job, 'value', value)
     this.setSlice(job, 'note', undefined)
     job.version = this.#batchId
-    job.options = options
+    job.options = options ?? undefined
     job.changedAt = this.#wall
     job.failures = job.crashes = job.retryDelayMs = 0
     job.crash = undefined

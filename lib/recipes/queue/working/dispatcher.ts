@@ -11,6 +11,7 @@
 import { codeOf } from '../../../core/base/kind.js'
 import { withoutContext } from '../../../app/api/caller-context.js'
 import { isOneOf } from '../../../app/api/ignored-errors.js'
+import { refusalError } from '../../../app/api/refusal.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import type { TimerHandle } from '../../../app/session/lifecycle/port.js'
 import { supervision } from '../../../app/session/lifecycle/supervision.js'
@@ -259,10 +260,10 @@ export class Dispatcher implements Holder, QueueListener {
     const isFull = codeOf(error) === 'QUOTA_EXCEEDED'
     this.#refusals = isFull && this.#attempts.size === 0 ? this.#refusals + 1 : 0
     this.#restsUntil = this.session.clock.mono() + FULL_MS
-    if (
-      isFull ? this.#refusals > REFUSALS_MAX : !isOneOf(error, 'OUTCOME_UNKNOWN', 'CONNECTION_LOSS')
-    )
-      this.#fail(error)
+    if (!isFull && !isOneOf(error, 'OUTCOME_UNKNOWN', 'CONNECTION_LOSS')) this.#fail(error)
+    if (this.#refusals <= REFUSALS_MAX) return
+    const message = `no job of ${this.queue.path} can start, because there is no space to record that. If a hard quota on the queue or an ancestor is full, raise it`
+    this.#fail(refusalError({ code: 'QUOTA_EXCEEDED', message, cause: error }))
   }
 
   #offer(): { readonly wanted: number; readonly jobs: readonly Job[] } | undefined {

@@ -4,16 +4,11 @@ import type { Coordinator } from '../../../app/session/coordinator.js'
 import { sleep } from '../../common/wait-for.js'
 import type { KeepDead } from '../options/keep-options.js'
 import type { OpenQueue } from '../stored/open-queue.js'
+import { COMPLETED_MS_MIN, TRIM_LIMIT } from '../stored/result-eviction.js'
 import type { Trim } from '../table/commands.js'
 import { isExcess } from '../table/job-table.js'
 
 const CHECK_MS = 250
-/** One command removes at most this many jobs, so that no process blocks for long. */
-const LIMIT = 5000
-/** A call that waits for a result has this long to read it. */
-const COMPLETED_MS_MIN = 1000
-/** The share of the state's limit that the completed jobs of one queue may take. */
-const STATE_SHARE = 0.25
 
 /** Runs until the signal is aborted or the session ends, and then rejects. */
 export async function keepTrimming(
@@ -26,15 +21,14 @@ export async function keepTrimming(
   for (;;) {
     await sleep(session, CHECK_MS, signal)
     const isDead = state === 'dead'
-    const bytesMax = isDead ? Infinity : STATE_SHARE * session.origin.stateLimitBytes()
-    const bounds = [stored(age), stored(count), stored(bytesMax)] as const
-    const trim: Trim = ['trim', state, LIMIT, isDead ? 0 : COMPLETED_MS_MIN, ...bounds]
+    const bounds = [stored(age), stored(count), null] as const
+    const trim: Trim = ['trim', state, TRIM_LIMIT, isDead ? 0 : COMPLETED_MS_MIN, ...bounds]
     while (!signal.aborted && isDue(queue, trim)) {
       const what = 'remove old jobs'
       const removed = await queue.writes
         .send(trim)
         .catch(ignoring(what, 'QUOTA_EXCEEDED', INTERRUPTED))
-      if (removed !== LIMIT) break
+      if (removed !== TRIM_LIMIT) break
     }
   }
 }

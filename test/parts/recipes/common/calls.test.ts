@@ -324,8 +324,7 @@ test('the heap budget is 90 % minus the lower of the last two measurements, and 
     asked.pop()!(400)
     budget.bytesFor(session)
   }
-  budget.onFreed(50)
-  t.is(budget.bytesFor(session), 650)
+  t.is(budget.bytesFor(session), 600)
   budget.usedBytes = 99
   t.is(budget.bytesFor(session), 700)
   state.heapBytes = Infinity

@@ -6,17 +6,12 @@ import type { QueueItem } from '../../../../lib/recipes/index.js'
 import { simulated } from '../../client/simulated.js'
 import { codeOf } from '../support.js'
 
-type Look = (
-  queue: Queue<Coordinator>,
-  item: QueueItem<Coordinator>,
-  session: Coordinator,
-) => Promise<boolean>
+type Look = (queue: Queue<Coordinator>, item: QueueItem<Coordinator>) => Promise<boolean>
 
 const LOOKS: Record<string, Look> = {
   put: async (queue, { id }) =>
     (await queue.put('next', { id: id!, delay: 3_600_000 })) !== undefined,
   get: async (queue, { id }) => (await queue.get(id!)) === undefined,
-  exists: async (_, { path }, session) => (await session.exists(path)) === null,
 }
 const JOBS = 60
 
@@ -38,9 +33,7 @@ for (const kind of ['replica', 'second session', 'client']) {
         if (isReplaced) await queue.put('-1', { id: item.id!, replace: true })
         await new Promise<void>((resolve) => void session.clock.setTimer(Number(data) % 3, resolve))
         if (!isReplaced)
-          session.clock.afterTurn(
-            () => void look(callers, item, caller).then((is) => seen.push(is)),
-          )
+          session.clock.afterTurn(() => void look(callers, item).then((is) => seen.push(is)))
       }
       const ending = codeOf(queue.consume(job, { concurrency: 10, signal: stop.signal }))
       await world.until(() => seen.length === JOBS)

@@ -1,7 +1,7 @@
 /** The cheapest ensemble for a queue, and the steps that its tests share. */
 import type { ExecutionContext } from 'ava'
 import type { Coordinator, Session } from '../../../../lib/index.js'
-import type { Queue } from '../../../../lib/recipes/index.js'
+import { Queue } from '../../../../lib/recipes/index.js'
 import type { PutOnceOptions } from '../../../../lib/recipes/queue/options/put-options.js'
 import { checkEnsembleOptions } from '../../../../lib/testing/ensemble-options.js'
 import { startEnsemble } from '../../../../lib/testing/ensemble.js'
@@ -9,7 +9,6 @@ import type { Ensemble } from '../../../../lib/testing/index.js'
 import { ClientMachine } from '../../../simulation/clients/client-machine.js'
 import { Gateways } from '../../../simulation/clients/gateways.js'
 import { connectFrom } from '../../client/simulated.js'
-import { PersistentQueue } from './item-kinds.js'
 
 export const LIMIT_BYTES: number = 2 ** 20
 
@@ -21,12 +20,16 @@ interface Scene {
   readonly queue: AnyQueue
 }
 
-export async function oneVoter(t: ExecutionContext, path = '/q'): Promise<Scene> {
+export async function oneVoter(
+  t: ExecutionContext,
+  path = '/q',
+  stateLimitBytes: number = LIMIT_BYTES,
+): Promise<Scene> {
   const options = checkEnsembleOptions({ seed: 1, size: 1, time: 'virtual' })
-  const world = await startEnsemble({ ...options, stateLimitBytes: LIMIT_BYTES })
+  const world = await startEnsemble({ ...options, stateLimitBytes })
   t.teardown(() => world.close())
   const zk = await world.join(1)
-  return { world, zk, queue: new PersistentQueue<Coordinator>(zk, path) }
+  return { world, zk, queue: new Queue<Coordinator>(zk, path) }
 }
 
 export function clientOf(world: Ensemble): Promise<Coordinator> {

@@ -174,21 +174,6 @@ test('the values of a full set may grow only within its reserve', (t) => {
       })
 })
 
-test('heap is missing only for a command that the heap alone refuses', (t) => {
-  const rows: [Partial<KeyTable>, Command, number][] = [
-    [{ heapBytes: 2_879_998 }, set('new'), 0],
-    [{ heapBytes: 2_880_009 }, set('new'), 10],
-    [{ heapBytes: 2_880_009 }, set('100', 9), 0],
-    [{ heapBytes: 2_880_009, bytes: 600_000 }, set('new'), 0],
-  ]
-  for (const [sizes, command, expected] of rows)
-    withCapacity({ roomBytes: 4e6 }, (capacity) => {
-      capacity.count(Object.assign(tableOf(1, 5), sizes))
-      const missingBytes = capacity.missingHeapBytes(() => [command])
-      t.is(missingBytes, expected)
-    })
-})
-
 test('commands in flight take capacity until they are released', (t) => {
   for (const [setting, sizes] of [
     [{}, { bytes: 599_000 }],

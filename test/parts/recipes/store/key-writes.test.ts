@@ -11,7 +11,6 @@ import { warningsLike } from '../../../support.js'
 import { oneVoter } from '../one-voter.js'
 import { override, recordMultis } from '../recorded-multis.js'
 import { failure, outcomeOf } from '../scripted-session.js'
-import { namesIn } from '../support.js'
 
 const FULL = 'QUOTA_EXCEEDED'
 const outcomesOf = (...calls: Promise<unknown>[]): Promise<unknown[]> =>
@@ -262,39 +261,6 @@ test('a read between two writes sees its own key as it was, with a version only 
     t.deepEqual(all, [2, undefined, 1, [['k', 2]]])
     t.is(await store.delete('k', { ifVersion: one.version! }), isCurrent)
   }
-})
-
-test('a store evicts results only if that can help: old ones without children, in its namespace', async (t) => {
-  const { world, zk } = await oneVoter(t)
-  const keep = (queue: string, id: number): Promise<unknown> =>
-    zk.createPath(`${queue}/completed/1.${id}`, '{"evict":true,"createdAt":1,"startedAt":1}')
-  for (const [id, queue] of ['/nn', '/n/a', '/n/b', '/n/a', '/n/b'].entries()) await keep(queue, id)
-  await zk.create('/n/b/completed/1.4/child', '')
-  await world.advance(1000)
-  await keep('/n/a', 5)
-  const session = zk.namespace('/n')
-  const store = new Store(session, '/s')
-  await store.set('k', 1)
-  let missingBytes = 0
-  override(SharedKeys.of(session, '/s', 'store').copy.capacity, {
-    missingHeapBytes: () => missingBytes,
-  })
-  const { multis, faults } = recordMultis(session)
-  const evictions = (): string[] =>
-    multis
-      .splice(0)
-      .filter(([first]) => first?.kind !== 'create')
-      .map((ops) => ops.map(({ path }) => path.at(-1)).join(''))
-  for (missingBytes of [0, 10_000]) await store.add('k')
-  t.deepEqual(evictions(), [])
-  missingBytes = 1
-  faults.push('CONNECTION_LOSS')
-  t.true(await store.set('a', 1))
-  t.deepEqual(evictions(), ['123'])
-  faults.push(() => session.scope.held.overtake(() => zk.delete('/n/b/completed/1.2')))
-  await Promise.all([store.delete('k'), store.set('b', 1)])
-  await world.advance(100)
-  t.deepEqual([evictions(), namesIn(zk, '/n/a/completed')], [['123', '13'], ['1.5']])
 })
 
 test('reads of one key before a write each get a copy of its value', async (t) => {
