@@ -208,7 +208,9 @@ export class Attempt {
   }
 }
 
-/** Returns the encoded progress of a running job. Its own session knows that before it is stored. */
+/**
+ * Returns the encoded progress of a running job. Its own session knows that before it is stored.
+ */
 export function progressOf(job: Job): string | undefined {
   const own = reporting.get(job)
   return own !== undefined && own.run.id === job.run?.id ? own.progress : job.run?.progress

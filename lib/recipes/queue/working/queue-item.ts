@@ -162,8 +162,8 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
    * Unlocks the item (a negative acknowledgement), so that any process can take it. The item keeps
    * its position, and no attempt is used up. Has no effect if the item is no longer held.
    *
-   * With `atEnd` or `delay`, the item goes behind the others of its priority. It keeps its id, its position within its key, its `createdAt`, and its counts of
-   * failures and crashes.
+   * With `atEnd` or `delay`, the item goes behind the others of its priority. It keeps its id, its
+   * position within its key, its `createdAt`, and its counts of failures and crashes.
    *
    * @throws TypeError (`BAD_ARGUMENTS`) if an option is unknown or invalid. The item stays held.
    */

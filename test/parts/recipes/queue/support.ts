@@ -71,7 +71,7 @@ interface Work {
   readonly errors: unknown[]
   /** Resolves with the error that has ended the worker. */
   readonly ended: Promise<unknown>
-  stop(): Promise<unknown>
+  readonly stop: () => Promise<unknown>
 }
 
 export function work(

@@ -1,2 +1,0 @@
-/** Import ./support.js instead. This file will be deleted. */
-export * from './support.js'
