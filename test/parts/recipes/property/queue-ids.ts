@@ -14,7 +14,7 @@ import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
 import type * as frame from './frame.js'
 import { adds, finds, findsAny, removes, removesAny, unexplained } from './id-history.js'
 import type { Call, Effect } from './id-history.js'
-import { awaitEmpty, strayIn } from '../queue-model/stored-state.js'
+import { REST_MS, strayIn } from '../queue-model/stored-state.js'
 
 type Property = frame.Property<Coordinator>
 type User = frame.User<Coordinator>
@@ -196,7 +196,7 @@ export const queueIdsProperty: Property = {
         const filter = ({ data }: { data: Buffer }): boolean => left.push(String(data)) > 0
         for (const state of ['delayed', 'waiting'] as const) await queue.clear(state, { filter })
         await queue.clear('dead')
-        await awaitEmpty(sessions.at(-1)!, PATH, advance)
+        await advance(REST_MS)
       },
       leftover: (session) => ids.violation(left) ?? strayIn(session, PATH),
     }

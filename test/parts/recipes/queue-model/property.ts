@@ -15,7 +15,7 @@ import type { Property, Subject, Trial } from '../property/frame.js'
 import { stepClock } from '../support.js'
 import { ChangeReader } from './changes.js'
 import { History, show } from './history.js'
-import { awaitEmpty, canLoad, loadedProblem, strayIn } from './stored-state.js'
+import { REST_MS, canLoad, loadedProblem, strayIn } from './stored-state.js'
 import { heldProblem, historyProblem } from './observations.js'
 import { QUEUE, RecordedQueue } from './recorded-queue.js'
 import { replay } from './replay.js'
@@ -200,7 +200,7 @@ class QueueSubject implements Subject<Coordinator> {
     await queue.changeAll('dead', (data) => letters.includes(data))
     await queue.changeAll('completed', undefined)
     queue.close()
-    await awaitEmpty(sessions.at(-1)!, QUEUE, advance)
+    await advance(REST_MS)
   }
 
   leftover(session: Parameters<Subject['leftover']>[0]): string | undefined {

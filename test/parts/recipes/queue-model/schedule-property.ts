@@ -16,7 +16,7 @@ import type { Property, Subject, Trial, User } from '../property/frame.js'
 import { stepClock } from '../support.js'
 import { cronOf } from './schedule-model.js'
 import { ScheduleReplay } from './schedule-replay.js'
-import { awaitEmpty, canLoad, loadedProblem, strayIn } from './stored-state.js'
+import { REST_MS, canLoad, loadedProblem, strayIn } from './stored-state.js'
 
 const QUEUE = '/scheduled/jobs'
 const STEADY = { every: 1000 }
@@ -190,7 +190,7 @@ class SchedulesSubject implements Subject<Coordinator> {
         await advance(500)
     })
     await queue.clear('dead')
-    await awaitEmpty(sessions.at(-1)!, QUEUE, advance)
+    await advance(REST_MS)
   }
 
   leftover(session: Coordinator): string | undefined {

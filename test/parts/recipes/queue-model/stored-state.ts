@@ -8,7 +8,7 @@ import { contentsOf } from '../queue/contents.js'
 import type { ChangeReader } from './changes.js'
 
 /** Within this time, an empty queue deletes its znodes, and an unused one its watches. */
-const REST_MS = 45_000
+export const REST_MS = 45_000
 
 /** True if the session is that of a replica, and has all batches. */
 export function canLoad({ hasWholeTree, alive, scope }: Coordinator, { zxid }: ChangeReader): boolean {
@@ -30,14 +30,6 @@ export function loadedProblem(
   while (loaded[at] === wanted[at]) at += 1
   const partOf = (text: string): string => text.slice(Math.max(at - 150, 0), at + 50)
   return `the loaded table has …${partOf(loaded)}…, but the replayed one …${partOf(wanted)}…`
-}
-
-export async function awaitEmpty(
-  _session: Coordinator,
-  _queue: string,
-  advance: (ms: number) => Promise<void>,
-): Promise<void> {
-  await advance(REST_MS)
 }
 
 /**
