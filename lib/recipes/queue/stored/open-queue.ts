@@ -70,6 +70,8 @@ export class OpenQueue {
   unusedMs: number = UNUSED_MS
   /** Grows when the ephemeral of an owner is deleted. */
   ownersGone = 0
+  /** The number of the program's calls that have written. */
+  calls = 0
   readonly #compactor: Compactor
   readonly #gate: ConversionGate
   readonly #space: QueueSpace

@@ -274,6 +274,10 @@ function startMadeAnew(trial: Trial): Subject {
         if (taken.has(item)) trial.fail(`${item} was taken twice`)
         taken.add(item)
       }
+      // A client reads its result after the txn, and an operator may delete it first.
+      const unlessUnread = (error: unknown): void => {
+        if (!user.isClient || codeOf(error) !== 'OUTCOME_UNKNOWN') throw error
+      }
       // Each path also begins again often, so that its versions and names repeat.
       const reset = async (): Promise<void> => {
         const path = dice.pick(['/counter', '/config', '/queue'])
@@ -284,7 +288,7 @@ function startMadeAnew(trial: Trial): Subject {
       const steps = [
         () => count('/counter', (n) => counter.add(n)),
         () => count('/config', (n) => config.update((value) => value + n)),
-        take,
+        () => take().catch(unlessUnread),
         reset,
       ]
       const isLegal = (code: string | undefined, hasExpired: boolean): boolean =>
@@ -294,6 +298,7 @@ function startMadeAnew(trial: Trial): Subject {
         queue.close()
       })
     },
+    finish: (_, advance) => advance(REST_MS),
   }
 }
 

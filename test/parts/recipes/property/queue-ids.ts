@@ -163,9 +163,7 @@ export const queueIdsProperty: Property = {
       const calls = Array.from({ length: dice.pick([1, 1, 2, 3]) }, () => {
         const queue = new Queue(session, PATH)
         const [call, calling] =
-          dice.integer(2) === 0
-            ? ids.cancel(queue, id, last)
-            : ids.put(user, queue, id, last)
+          dice.integer(2) === 0 ? ids.cancel(queue, id, last) : ids.put(user, queue, id, last)
         last = call
         return user.unlessExpired(calling)
       })

@@ -22,7 +22,12 @@ export interface Kept {
 
 /** `data` names the job, and `run` is the id of the batch that has taken it. */
 export type Change =
-  | { readonly kind: 'put'; readonly data: string; readonly id: string | undefined; readonly result: Result }
+  | {
+      readonly kind: 'put'
+      readonly data: string
+      readonly id: string | undefined
+      readonly result: Result
+    }
   | { readonly kind: 'cancel' | 'runNow'; readonly id: string; readonly result: Result }
   | { readonly kind: 'pause'; readonly duration: number | undefined }
   /** `trim` stands for the removal of one completed job. */
@@ -87,7 +92,8 @@ export class ChangeReader {
     for (const operation of operationsOf(body)) {
       if (operation.kind !== 'create' && operation.kind !== 'delete') continue
       if (!operation.path.startsWith(`${this.#queue}/`)) continue
-      const [, role, name = ''] = /^(queue-batch|segment|owner)-(.*)/.exec(nameOf(operation.path)) ?? []
+      const [, role, name = ''] =
+        /^(queue-batch|segment|owner)-(.*)/.exec(nameOf(operation.path)) ?? []
       const data = operation.kind === 'create' ? Buffer.from(operation.data ?? []) : undefined
       if (role === 'queue-batch' && data) stored = JSON.parse(String(data)) as typeof stored
       if (role === 'segment' && data) this.#segments.set(name, data)
@@ -121,7 +127,8 @@ export class ChangeReader {
     for (const [at, command] of commands.entries()) {
       const result = results[at]!
       const bytes = WITH_BYTES.has(command[0]) ? Number(command[1]) : 0
-      const payload = bytes > 0 ? this.#segments.get(run)!.subarray(offset, offset + bytes) : undefined
+      const payload =
+        bytes > 0 ? this.#segments.get(run)!.subarray(offset, offset + bytes) : undefined
       offset += bytes
       if (command[0] !== 'take') changes.push(...changesOf(command, result, payload, names))
       else
@@ -186,9 +193,13 @@ function changesOf(
     case 'expire':
       return [{ kind: 'expire', ...inRun(command[2], command[3]), backoffMs: command[4] }]
     case 'release':
-      return [{ kind: command[3] === null ? 'release' : 'requeue', ...inRun(command[1], command[2]) }]
+      return [
+        { kind: command[3] === null ? 'release' : 'requeue', ...inRun(command[1], command[2]) },
+      ]
     case 'progress':
-      return [{ kind: 'progress', ...inRun(command[1], command[2]), value: decodeValue(command[3]) }]
+      return [
+        { kind: 'progress', ...inRun(command[1], command[2]), value: decodeValue(command[3]) },
+      ]
     case 'remove':
     case 'retry':
     case 'hasten':
@@ -203,7 +214,9 @@ function changesOf(
 
 function keptIn(note: Buffer | undefined): Kept | undefined {
   const { result, progress } = parseNote(note)
-  return note && { result: result && decodeValue(result), progress: progress && decodeValue(progress) }
+  return (
+    note && { result: result && decodeValue(result), progress: progress && decodeValue(progress) }
+  )
 }
 
 export function operationsOf(body: TxnBody): readonly OperationTxn[] {

@@ -71,8 +71,7 @@ export function historyProblem(
     if (id === undefined && (own[0]?.startedAt ?? Infinity) < beganAt + delay - 2000)
       return `${data} has started early`
     const isStored = put.result !== undefined && put.result !== 'conflict'
-    if (isStored && !ended.has(data) && !calls.some((call) => mayRemove(call, put)))
-      lost.push(data)
+    if (isStored && !ended.has(data) && !calls.some((call) => mayRemove(call, put))) lost.push(data)
   }
   const unknown = calls.filter(({ name, outcome }) => name === 'take' && outcome === 'unknown')
   return lost.length > unknown.length ? `${lost.join(', ')} are lost` : undefined

@@ -8,8 +8,9 @@
  * 1. No idling. While a job is ready and a consumer has capacity, some job starts within `IDLE_MS`,
  *    plus the interval of a `rate`.
  * 2. Order. No job starts before a ready one with a more urgent priority, and first attempts start
- *    in their order. Repeats keep their position too, unless a job of that priority has waited for
- *    `STARVING_MS` since a repeat began.
+ *    in their order. Repeats keep their position among first attempts, unless a job of that
+ *    priority has waited for `STARVING_MS` since a repeat began. A repeat may wait for a later one,
+ *    because repeats start in the order in which they have become due.
  * 3. No starving. A consumer may pass over a ready job with repeats for two periods of
  *    `STARVING_MS`, each of which begins with a repeat. They restart if repeats have had only a
  *    third of its runs since. After them:
@@ -205,19 +206,24 @@ export class Progress {
   }
 
   #checkOrder(started: Job, caller: number | undefined): void {
-    const { priority, data } = started.item
+    const { priority, data, place } = started.item
     const jobs = [...this.#jobs.values()].filter(({ item }) => item.delayedBy === undefined)
     const mayStarve = jobs.some(
       ({ item, passedAt }) =>
         item.priority === priority && this.#at - passedAt >= STARVING_MS - this.#timing.lagMs,
     )
+    const hasLaterRepeat = jobs.some(
+      ({ item, isWritten, readyAt }) =>
+        isWritten && readyAt < Infinity && item.priority === priority && item.place >= place,
+    )
     for (const job of jobs) {
       if (compareItems(job.item, started.item) >= 0 || this.#mayYield(job, caller)) continue
-      const mayAlternate = mayStarve && (job.isWritten || started.isWritten)
+      const mayAlternate = job.isWritten
+        ? mayStarve || hasLaterRepeat
+        : mayStarve && started.isWritten
       const waitedMs = this.#at - Math.max(job.freeAt, this.#calmAt)
       ensure(
-        waitedMs <= this.#timing.lagMs ||
-          (mayAlternate && job.item.priority === priority),
+        waitedMs <= this.#timing.lagMs || (mayAlternate && job.item.priority === priority),
         () =>
           `order: ${data} has started before ${job.item.data}, which has been ready for ${Math.round(waitedMs)} ms`,
       )

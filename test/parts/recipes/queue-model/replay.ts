@@ -53,6 +53,8 @@ class Replay {
   readonly #traces = new Map<Call, { readonly first: number; readonly changed: Item[] }>()
   /** The calls that are in progress or have an unknown outcome, and may still write. */
   readonly #open = new Set<Call>()
+  /** Only the last write of a caller may try again after it has noticed a crash. */
+  readonly #lastWrites = new Map<number, Call>()
   /** The number of each caller's last put that was stored. */
   readonly #lastPuts = new Map<number, number>()
   /** The run that follows each take. A job may also be released without a run. */
@@ -86,6 +88,7 @@ class Replay {
     if (event.kind === 'call') {
       this.#traces.set(event.call, { first: this.#models.length - 1, changed: [] })
       this.#open.add(event.call)
+      if (WRITES.has(event.call.name)) this.#lastWrites.set(event.call.caller, event.call)
     } else if (event.kind === 'return') this.#return(event.call)
     else if (event.kind === 'commit') this.#commit(event.commit)
     else if (event.kind === 'start')
@@ -105,7 +108,18 @@ class Replay {
       WRITES.has(call.name) ? !isUnwritten : changed.length === count,
       () => `result: ${describeCall(call)} gave ${show(call.result)} after ${show(changed)}`,
     )
-    checkResult(call, this.#spanOf(call))
+    const span = this.#spanOf(call)
+    checkResult(call, span)
+    if (
+      call.name !== 'cancel' ||
+      call.result === true ||
+      this.#lastWrites.get(call.caller) !== call
+    )
+      return
+    ensure(
+      !span.models.every((model) => model.withId(call.id)?.holder?.isGone),
+      () => `result: ${describeCall(call)} gave false for a job that waits after a crash`,
+    )
   }
 
   #spanOf(call: Call): Span {

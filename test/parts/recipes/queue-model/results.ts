@@ -80,10 +80,6 @@ function problemOf(call: Call, span: Span): string | false | undefined {
       )
     case 'isPaused':
       return readProblem(call, span, (model, now) => now < model.pausedUntil)
-    case 'cancel': {
-      const isCrashed = models.every((model) => model.withId(call.id)?.holder?.isGone)
-      return call.result === false && isCrashed && 'the job was waiting after a crash'
-    }
     case 'list':
       return listProblem(call.state, call.result as Listed[], span)
     case 'clear':
@@ -152,8 +148,7 @@ function listedProblem(listed: Listed, versions: Item[], span: Span): string | u
     return isKept ? undefined : `the model has ${show(own.at(-1))}`
   }
   // The job of a crashed process shows no progress.
-  const mayLack =
-    listed.progress === undefined && state === 'waiting'
+  const mayLack = listed.progress === undefined && state === 'waiting'
   if (!mayLack && !own.some(({ progress }) => progress === listed.progress))
     return `the model has the progress ${show(own.map(({ progress }) => progress))}`
   if (!unchangedIn(span).includes(item)) return undefined

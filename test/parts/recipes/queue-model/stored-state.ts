@@ -11,7 +11,10 @@ import type { ChangeReader } from './changes.js'
 export const REST_MS = 45_000
 
 /** True if the session is that of a replica, and has all batches. */
-export function canLoad({ hasWholeTree, alive, scope }: Coordinator, { zxid }: ChangeReader): boolean {
+export function canLoad(
+  { hasWholeTree, alive, scope }: Coordinator,
+  { zxid }: ChangeReader,
+): boolean {
   return hasWholeTree && alive && scope.state.lastZxid >= zxid
 }
 
