@@ -17,6 +17,8 @@ export interface LogWrite {
 /** A call that waits until the local copy is up to date. */
 export class Read {
   readonly answer: BatchedCall<unknown>
+  /** True if a later write must not share its batch, unless an earlier one does. */
+  goesFirst = false
   readonly #result: () => unknown
 
   constructor(result: () => unknown, answer: BatchedCall<unknown>) {

@@ -111,6 +111,9 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
    */
   protected abstract onNoSpace(calls: readonly Write[], error: unknown): Promise<void>
 
+  /** Returns true if it has changed the calls, so that they may need fewer permissions. */
+  protected onNoAuth?(calls: readonly Write[]): boolean
+
   /** Called once when a call was written or has failed, or is dropped. */
   protected abstract onEnd(call: Write): void
 
@@ -259,7 +262,7 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
         const count = writes.length + reads.length
         const isApart =
           (isOutage && (answer.isTimed || (writes[0] ?? reads[0])?.answer.isTimed === true)) ||
-          (!(call instanceof Read) && (call.ops ?? writes[0]?.ops) !== undefined)
+          (!(call instanceof Read) && startsBatch(call, writes, reads))
         if (count === COMMANDS_MAX || ((bytes > bytesMax || isApart) && count > 0)) break
         if (call instanceof Read) reads.push(call)
         else writes.push(call)
@@ -306,6 +309,8 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
       if (codeOf(error) === 'QUOTA_EXCEEDED') logQuota(this.log)
       if (calls[0]?.answer.request?.isAbandoned === true) await this.#awaitAbandoned(error)
       else if (codeOf(error) === 'QUOTA_EXCEEDED' && calls.length > 0) refusal = error
+      else if (codeOf(error) === 'NO_AUTH' && this.onNoAuth?.(calls) === true)
+        return this.sendBatch(batch, usesReserve, onNoSpace)
       else this.#reject(calls, error)
     }
     for (const call of batch) if (refusal === undefined || !calls.includes(call)) this.onEnd(call)
@@ -378,4 +383,9 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
       failure,
     )
   }
+}
+
+function startsBatch(call: LogWrite, writes: readonly LogWrite[], reads: readonly Read[]): boolean {
+  if (call.ops !== undefined) return true
+  return writes.length > 0 ? writes[0]!.ops !== undefined : reads.at(-1)?.goesFirst === true
 }

@@ -14,7 +14,7 @@ export async function awaitResult(
   id: string,
   signal: AbortSignal | undefined,
 ): Promise<unknown> {
-  const ended = await queue.read(
+  const ending = queue.read(
     (table) => {
       throwIfAborted(signal)
       const job = table.find(id)
@@ -22,6 +22,9 @@ export async function awaitResult(
     },
     { signal },
   )
+  // The caller may reuse the id at once.
+  queue.writes.readFirst()
+  const ended = await ending
   const [listed] = ended ? await fetchListed(queue, [ended]) : []
   return resultOf(listed, id, queue.path)
 }

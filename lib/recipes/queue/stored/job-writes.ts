@@ -10,7 +10,8 @@ import { stateBytesOf } from '../../common/budgets.js'
 import { lastingReserveOps } from '../../common/reserve.js'
 import { BatchedCall } from '../../common/timeouts.js'
 import type { CallLimits } from '../../common/timeouts.js'
-import type { LogWrite, Read } from '../../log/log-calls.js'
+import { Read } from '../../log/log-calls.js'
+import type { LogWrite } from '../../log/log-calls.js'
 import { LogWrites } from '../../log/log-writes.js'
 import type { Batch, BatchHooks } from '../../log/log-writes.js'
 import { useReserve } from '../../log/log-znodes.js'
@@ -23,9 +24,11 @@ import {
   RefusedBatches,
   addsJob,
   mayUseReserve,
+  omitNotes,
   queueFullError,
   shorten,
 } from './refused-batches.js'
+import type { Refusal } from './refused-batches.js'
 import { segmentPath } from './segments.js'
 import type { Room } from './table-limit.js'
 
@@ -48,8 +51,8 @@ export class JobWrite implements LogWrite {
   /** It has as many bytes as the command says. */
   payload: Payload | undefined
   ops: readonly Op[] | undefined
-  /** True if the payload was left out, because the state or a quota is full. */
-  isWithoutPayload = false
+  /** The refusal for which the payload was left out. */
+  omittedFor: Refusal | undefined
   /** These two belong to refused-batches.ts. */
   isShortened = false
   wasRefused = false
@@ -103,6 +106,12 @@ export class JobWrites extends LogWrites<JobWrite, Result> {
 
   override enqueue(call: JobWrite | Read): void {
     if (this.gate?.holds(call) !== true) super.enqueue(call)
+  }
+
+  /** Answers the read that was just enqueued before later writes, unless earlier ones are waiting. */
+  readFirst(): void {
+    const { last } = this.waiting
+    if (last instanceof Read) last.goesFirst = true
   }
 
   submit(command: JobWrite['command'], payload?: Payload, limits: CallLimits = {}): JobWrite {
@@ -210,6 +219,11 @@ export class JobWrites extends LogWrites<JobWrite, Result> {
     this.writer.retrying += 1
     await this.#refused.retry(calls, error)
     this.writer.retrying -= 1
+  }
+
+  /** A job must end although its worker may create no segment. */
+  protected override onNoAuth(calls: readonly JobWrite[]): boolean {
+    return omitNotes(calls, 'NO_AUTH')
   }
 
   async #attempt(calls: readonly JobWrite[], usesReserve: boolean): Promise<unknown> {

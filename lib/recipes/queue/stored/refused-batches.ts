@@ -25,14 +25,16 @@ const RESULT_BYTES_MAX = 8192
 /** If freeing space has not helped, errors and results do not wait for it again for this long. */
 const FUTILE_MS = 1000
 
-export const NO_SPACE = 'the write was refused with QUOTA_EXCEEDED'
+const NO_SPACE = 'the write was refused with QUOTA_EXCEEDED'
+
+export type Refusal = 'QUOTA_EXCEEDED' | 'NO_AUTH'
 
 /** What this file needs of a write (job-writes.ts). */
 export interface RefusableWrite {
   command: Command | (() => Command | undefined)
   payload: string | Uint8Array | undefined
-  /** True if its error or its result was left out. */
-  isWithoutPayload: boolean
+  /** Why its error or its result was left out. */
+  omittedFor: Refusal | undefined
   isShortened: boolean
   wasRefused: boolean
 }
@@ -74,6 +76,16 @@ function setNote(call: RefusableWrite, note: string | undefined): void {
   call.payload = note
 }
 
+/** Returns true if any call had a note. */
+export function omitNotes(calls: readonly RefusableWrite[], refusal: Refusal): boolean {
+  const noted = calls.filter(hasNote)
+  for (const call of noted) {
+    call.omittedFor = refusal
+    setNote(call, undefined)
+  }
+  return noted.length > 0
+}
+
 /** Cuts an error, and leaves out a stack or a large result. */
 export function shorten(call: RefusableWrite): void {
   if (!hasNote(call) || call.isShortened) return
@@ -81,7 +93,7 @@ export function shorten(call: RefusableWrite): void {
   const isResult = kindOf(call) === 'complete'
   if (isResult && bytesOf(call) <= RESULT_BYTES_MAX) return
   const { error, startedAt } = JSON.parse(call.payload as string) as Note
-  call.isWithoutPayload = isResult
+  if (isResult) call.omittedFor = 'QUOTA_EXCEEDED'
   const note: Note = { error: isResult ? NO_SPACE : error?.slice(0, ERROR_LENGTH_MAX), startedAt }
   setNote(call, JSON.stringify(note))
 }
@@ -190,10 +202,7 @@ export class RefusedBatches<Write extends RefusableWrite> {
       calls.forEach(shorten)
       if (await this.#fits(calls)) return
     }
-    for (const call of calls.filter(hasNote)) {
-      call.isWithoutPayload = true
-      setNote(call, undefined)
-    }
+    omitNotes(calls, 'QUOTA_EXCEEDED')
     if (calls.length === 0) return
     let refusal = await writer.attempt(calls, true)
     // A long log gets no reserve, and Apache ZooKeeper has none.

@@ -19,6 +19,8 @@ const DEBT_MAX = 1000
 const FREED_MAX = 5000
 
 export class JobOrder {
+  /** An upper bound for the `retryDelayMs` of the delayed jobs. */
+  retryDelayMsMax = 0
   readonly rests: Rests
   readonly #table: JobRecords
   readonly #firstAttempts = new SortedJobs(byPlace)
@@ -137,7 +139,10 @@ export class JobOrder {
   #setOf(job: Job, isFirstOfKey: boolean): SortedJobs | undefined {
     if (job.state !== 'waiting' || !this.#table.has(job)) return undefined
     const now = this.#dueUpTo
-    if (job.dueAt > now) return this.#delayed
+    if (job.dueAt > now) {
+      this.retryDelayMsMax = Math.max(this.retryDelayMsMax, job.retryDelayMs)
+      return this.#delayed
+    }
     job.restMs = job.failures > 0 ? Math.ceil(this.rests.restMsOf(job)) : 0
     if (restEndOf(job) > now) return this.#resting
     if (!isFirstOfKey) return undefined

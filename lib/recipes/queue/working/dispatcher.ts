@@ -36,6 +36,8 @@ const SPARE_DECAY = 0.9
 const REVIEW_MS = 500
 /** The owner of single takes stays this long after its last use, to save its successor's write. */
 const LINGER_MS = 5000
+/** An owner is deleted when nothing has been written for this long, so that an empty queue can go. */
+const IDLE_MS = 60_000
 /** While a job is delayed, the leader's clock is read this often, because it may be adjusted. */
 const CLOCK_MS = 30_000
 /** The pause after a `take` was refused for lack of space. */
@@ -393,6 +395,10 @@ export class Dispatcher implements Holder, QueueListener {
       if (isStray && run!.id !== this.#write?.batchId)
         void queue.writes.send(['release', number, run!.id, null])
     }
+    const isIdle = !this.#isTaking && table.running.size + this.#attempts.size === 0
+    if (this.#owner === undefined || !isIdle || queue.copy.now() - table.time < IDLE_MS) return
+    deleteOwner(session, queue, this.#owner)
+    this.#owner = undefined
   }
 
   readonly #onAliveChange = (): void => {

@@ -8,7 +8,9 @@ import { COMPLETED_MS_MIN, TRIM_LIMIT } from '../stored/result-eviction.js'
 import type { Trim } from '../table/commands.js'
 import { isExcess } from '../table/job-table.js'
 
+/** The intervals while the log has batches, and while the queue is idle. */
 const CHECK_MS = 250
+const IDLE_CHECK_MS = 1000
 
 /** Runs until the signal is aborted or the session ends, and then rejects. */
 export async function keepTrimming(
@@ -19,7 +21,7 @@ export async function keepTrimming(
   signal: AbortSignal,
 ): Promise<never> {
   for (;;) {
-    await sleep(session, CHECK_MS, signal)
+    await sleep(session, queue.copy.logBytes > 0 ? CHECK_MS : IDLE_CHECK_MS, signal)
     const isDead = state === 'dead'
     const bounds = [stored(age), stored(count), null] as const
     const trim: Trim = ['trim', state, TRIM_LIMIT, isDead ? 0 : COMPLETED_MS_MIN, ...bounds]

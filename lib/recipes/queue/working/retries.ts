@@ -31,6 +31,7 @@ export function failureOf(
 /** Shortens the backoffs that workers with a longer `retryDelay` have stored. */
 export async function hastenRetries(queue: OpenQueue, delayMs: number): Promise<void> {
   const { jobs, time } = await queue.read((table) => table)
+  if (queue.copy.order.retryDelayMsMax <= delayMs) return
   await inSlices(
     queue.session,
     jobs.values(),

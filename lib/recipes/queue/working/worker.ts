@@ -264,9 +264,7 @@ export class Worker implements Receiver {
 
   async #report(write: JobWrite, item: Item, note: ResultNote | undefined): Promise<boolean> {
     if ((await write.result) !== true) return false
-    const reason = write.isWithoutPayload
-      ? 'the write was refused with QUOTA_EXCEEDED'
-      : note?.error
+    const reason = write.omittedFor ? `the write was refused with ${write.omittedFor}` : note?.error
     if (reason !== undefined) {
       const message = `the job is completed, but its result was not stored: ${reason}`
       this.#plan.onError(new ZooKeeperError('NO_RESULT', message, { path: this.#path }), item)
