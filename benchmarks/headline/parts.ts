@@ -88,8 +88,8 @@ export const PARTS: readonly Part[] = [
     ...partOf('queue', 'queue', QUEUE, { jobs: 3000 }),
     short: [...SHORT, QUEUE.empty, QUEUE.slow],
   },
-  // With fewer jobs, the wait for the last deletion would decide the rate.
-  partOf('kept', 'queue', KEPT, { jobs: 9000 }),
+  // A result stays for a second, so a shorter run would hardly include any deletions.
+  partOf('kept', 'queue', KEPT, { jobs: 30_000 }),
   {
     name: 'znodes',
     benchmark: 'read-write-mix',

@@ -83,7 +83,7 @@ async function measureCalls({ shared, ask }: Stage, calls: number, jobs: number)
     keepCompleted: { count: jobs },
   })
   const cpuMs = called.cpuMs + (await settling).cpuMs
-  await shared.zk.deleteRecursive(`${queue.path}/completed`)
+  await queue.withResults().clear('completed')
   return { cpuMs, heapBytes: waiting.heapBytes - before.heapBytes }
 }
 

@@ -40,7 +40,11 @@ const ours: Calls = {
   put: () => queue.put(VALUE),
   putWithKeys: () => queue.put(VALUE, { id: randomUUID(), key: randomUUID() }),
   putToKeep: () => queue.put(VALUE, { id: randomUUID() }),
-  countKept: async () => (await shared.zk.exists(`${queue.path}/completed`))?.numChildren ?? 0,
+  countKept: async () => {
+    let count = 0
+    for await (const _ of queue.withResults().list('completed')) count += 1
+    return count
+  },
   work: (concurrency, job, keeps) => {
     const running = queue.work(job, { concurrency, ...(keeps && { keepCompleted: RETENTION }) })
     return () => running.stop()

@@ -10,23 +10,39 @@ import type { Work } from './queue-process.js'
 /** The callers in each process, for puts and for a drain that only tidies up. */
 const MANY = 100
 const POLL_MS = 50
+const TRIM_MS = 1500
 const STALL_MS = 60_000
 /** The `count` of the retention in queue-process.ts. */
 const KEPT = 1000
 
+async function untilAllHaveRun(...[askAll, jobs]: Parameters<Step<Work>>): Promise<void> {
+  for (let done = 0, progressMs = performance.now(); done !== jobs;) {
+    await delay(POLL_MS)
+    const sum = (await askAll('look', 0)).reduce((all, { calls }) => all + calls, 0)
+    if (sum > done) [done, progressMs] = [sum, performance.now()]
+    if (done > jobs || performance.now() > progressMs + STALL_MS)
+      throw new Error(`expected ${jobs} runs of jobs, found ${done}`)
+  }
+}
+
 const drain =
   (concurrency: number, work: Work = 'work'): Step<Work> =>
-  async (askAll, jobs) => {
+  async (askAll, jobs, contender) => {
     await askAll(work, concurrency)
-    for (let done = 0, progressMs = performance.now(); done !== jobs;) {
-      await delay(POLL_MS)
-      const sum = (await askAll('look', 0)).reduce((all, { calls }) => all + calls, 0)
-      if (sum > done) [done, progressMs] = [sum, performance.now()]
-      if (done > jobs || performance.now() > progressMs + STALL_MS)
-        throw new Error(`expected ${jobs} runs of jobs, found ${done}`)
-    }
+    await untilAllHaveRun(askAll, jobs, contender)
+    if (work === 'workAndKeep') await untilTrimmed(askAll, jobs, contender)
     return askAll('stop', 0)
   }
+
+/** The time has ended with the last job, because the last deletion waits for a timer. */
+async function untilTrimmed(...[askAll]: Parameters<Step<Work>>): Promise<void> {
+  for (const endMs = performance.now() + STALL_MS; ;) {
+    await delay(TRIM_MS)
+    const kept = Math.max(...(await askAll('countKept', 0)).map(({ calls }) => calls))
+    if (kept <= KEPT) return
+    if (performance.now() > endMs) throw new Error(`expected ${KEPT} kept jobs, found ${kept}`)
+  }
+}
 
 /** @param wanted The ratios for the three drains, and for the puts. */
 function rowsOf(kind: string, work: Work, wanted: readonly number[]): Row<Work>[] {
@@ -40,40 +56,11 @@ function rowsOf(kind: string, work: Work, wanted: readonly number[]): Row<Work>[
   return rows.map((row, at) => ({ ...row, work: 'look', wanted: wanted[at]! }))
 }
 
-/** For each contender and concurrency, the figures of its last run with kept results. */
-const retentions = new Map<string, string>()
-
-/** The time ends when the jobs beyond the retention are deleted. */
-const drainAndKeep =
-  (concurrency: number): Step<Work> =>
-  async (askAll, jobs, contender) => {
-    const startMs = performance.now()
-    await askAll('workAndKeep', concurrency)
-    let peak = 0
-    for (let done = 0, kept = 0, progressMs = startMs; done !== jobs || kept > KEPT;) {
-      await delay(POLL_MS)
-      const sum = (await askAll('look', 0)).reduce((all, { calls }) => all + calls, 0)
-      kept = Math.max(...(await askAll('countKept', 0)).map(({ calls }) => calls))
-      peak = Math.max(peak, kept)
-      if (sum > done) [done, progressMs] = [sum, performance.now()]
-      if (done > jobs || performance.now() > progressMs + STALL_MS)
-        throw new Error(`expected ${jobs} runs and ${KEPT} kept jobs, found ${done} and ${kept}`)
-    }
-    const tookMs = performance.now() - startMs
-    const reports = await askAll('stop', 0)
-    const lastJobMs = Math.max(...reports.map((report) => report.tookMs))
-    retentions.set(
-      `${contender}, ${concurrency} at a time`,
-      `at most ${peak} kept; last job after ${lastJobMs.toFixed(0)} ms, last deletion after ${tookMs.toFixed(0)} ms`,
-    )
-    return reports.map((report) => ({ ...report, tookMs }))
-  }
-
 const keptRows = [10, 100].map((callers): Row<Work> => ({
   title: `kept: drain ${callers} at a time in each`,
   work: 'look',
   callers,
-  steps: { before: (askAll) => askAll('putToKeep', MANY), measured: drainAndKeep(callers) },
+  steps: { before: (askAll) => askAll('putToKeep', MANY), measured: drain(callers, 'workAndKeep') },
 }))
 const rows: Row<Work>[] = [
   ...rowsOf('plain', 'put', [0.5, 0.8, 1, 1.2]),
@@ -88,10 +75,8 @@ const rows: Row<Work>[] = [
 const program = new URL('queue-process.js', import.meta.url)
 const title =
   'queue.work (drain) and queue.put, with jobs of 100 B in three processes: plain, and with a UUID each as id and key'
-const keptTitle = `The drain of jobs with ids and results of 100 B, until only the newest ${KEPT} are kept`
+const keptTitle = `The drain of jobs with ids and results of 100 B, of which the newest ${KEPT} are kept`
 await compareWithRedis([
   { title, program, rows, isRedisOptional: true },
   { title: keptTitle, program, rows: keptRows, isRedisOptional: true },
 ])
-if (retentions.size > 0) console.log('\nIn the last round:')
-for (const [name, figures] of retentions) console.log(`${name}: ${figures}`)

@@ -2,6 +2,7 @@
 import { strict as assert } from 'node:assert'
 import type { Coordinator } from '../../../lib/index.js'
 import { Queue } from '../../../lib/recipes/index.js'
+import { OpenQueue } from '../../../lib/recipes/queue/stored/open-queue.js'
 import { collect } from '../stage.js'
 import type { Bench } from './scenario.js'
 
@@ -20,7 +21,8 @@ export async function results({
 }: Bench): Promise<void> {
   const queue = shared.queue<number>('jobs').withResults<number>()
   const remote = new Queue<Coordinator>(other, queue.path)
-  const keptCount = (): number => other.existsSync(`${queue.path}/completed`)?.numChildren ?? 0
+  // `list` would count against the call, so this looks into the copy that `other` has anyway.
+  const keptCount = (): number => OpenQueue.of(other, queue.path).table?.completed.size ?? 0
   const work = (count: number) =>
     queue.work(() => 1, { concurrency: 100, keepCompleted: { count } })
   const rejects = (id: string) => assert.rejects(queue.result(id), { code: 'NO_RESULT' })

@@ -4,19 +4,26 @@ import { Deferred } from '../../../lib/app/api/deferred.js'
 import type { Coordinator } from '../../../lib/index.js'
 import { Queue } from '../../../lib/recipes/index.js'
 import type { ListedItem, PutOnceOptions, QueueState } from '../../../lib/recipes/index.js'
-import { TICK_MS } from '../../../lib/recipes/queue/schedules/due-timer.js'
 import { collect, finished } from '../stage.js'
 import type { Bench } from './scenario.js'
 
 const PATH = '/queues/jobs'
 const HOUR_MS = 3_600_000
 const STATES = ['waiting', 'blocked', 'delayed', 'failed', 'dead', 'running'] as const
-/** The share of the others that is in each state. */
+/** The share of the others that is in each state but `running`. */
 const SHARE = 0.2
+/** The workers' concurrency bounds these, and a worker looks at all of them twice a second. */
+const RUNNING = 100
+/** After this time, the log of the others has been compacted, and their values are packed. */
+const REST_MS = 300_000
 const LISTED: readonly QueueState[] = ['waiting', 'delayed', 'dead', 'running']
 /** Items with a lower number are taken first, so these pass the others. */
 const FIRST = { priority: 0 }
 const LAST = { priority: 9999 }
+
+function countIn(state: string, names: readonly string[]): number {
+  return state === 'running' ? RUNNING : SHARE * names.length
+}
 
 /**
  * The id of an item begins with its state. A blocked item waits for an earlier item with its key.
@@ -26,7 +33,7 @@ async function fillQueue({ world, other, names, fill }: Bench): Promise<void> {
   const put = (state: string, options?: object): Promise<unknown> =>
     fill(
       (name) => queue.put('0', { id: state + name, key: state + name, ...LAST, ...options }),
-      SHARE,
+      countIn(state, names) / names.length,
     )
   for (const state of ['dead', 'failed']) await put(state)
   const ending = new AbortController()
@@ -47,14 +54,11 @@ async function fillQueue({ world, other, names, fill }: Bench): Promise<void> {
     consuming.catch(() => undefined),
   )
   await put('running')
-  await fill(() => queue.takeLocked(), SHARE)
+  await fill(() => queue.takeLocked(), RUNNING / names.length)
   await put('waiting')
   await put('blocked', { key: 'one key' })
-  // A producer looks at each delayed item again at its next tick, which would count against
-  // whichever call runs then.
-  await using producer = await other.replica.openSession()
-  const delaying = new Queue(producer, PATH)
-  await fill((name) => delaying.put('0', { id: `delayed${name}`, ...LAST, delay: HOUR_MS }), SHARE)
+  await put('delayed', { key: undefined, delay: HOUR_MS })
+  await world.advance(REST_MS)
 }
 
 function untilAborted(signal: AbortSignal): Promise<unknown> {
@@ -73,7 +77,7 @@ export async function queue(bench: Bench): Promise<void> {
   // The items in the middle are as far from the beginning of a scan as from its end.
   const used = new Map<string, number>()
   const idIn = (state: string): string => {
-    used.set(state, (used.get(state) ?? (SHARE * names.length) / 2) + 1)
+    used.set(state, (used.get(state) ?? countIn(state, names) / 2) + 1)
     return state + names[used.get(state)!]
   }
 
@@ -108,22 +112,16 @@ export async function queue(bench: Bench): Promise<void> {
       await row('resume', 'a full queue', () => calls.resume())
     }
   }
-  // A process without a consumer lists a long folder once, and then follows it.
-  for (const state of ['waiting', 'failed', 'dead'])
-    await all(`Queue.get: the first ${state} id of a producer`, () => jobs.get(idIn(state)))
-  const firstDelayAt = world.now
+  // A process loads the jobs once, and then follows the log.
+  await all('Queue.get: the first call of a process', () => jobs.get(idIn('waiting')))
   await aboutOne('in a producer')
   for (const [owner, calls] of both) {
-    await all(`${owner}.counts`, () => calls.counts())
+    await one(`${owner}.counts`, () => calls.counts())
     for (const state of owner === 'Queue' ? LISTED : LISTED.slice(-1))
       await all(`${owner}.list: ${state}`, () => collect<unknown>(calls.list(state)))
   }
 
-  // A process that takes items loads an index once.
-  const held = await all('Queue.takeLocked: the first', () => jobs.takeLocked())
-  // Each tick looks up some delayed items, so the next rows begin a second after one.
-  await world.advance(3 * TICK_MS - ((world.now - firstDelayAt) % TICK_MS) + 1000)
-  await all('Queue.get: the first dead id of a consumer', () => jobs.get(idIn('dead')))
+  const held = await one('Queue.takeLocked: the first', () => jobs.takeLocked())
   await aboutOne('in a consumer')
   await one('QueueItem.progress', () => held.progress(1))
   await one('QueueItem.done', () => held.done())

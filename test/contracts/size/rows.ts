@@ -172,10 +172,7 @@ function outcomeRow(part: Part | 'result' | 'progress'): SizeRow {
       const item = await take(place, text)
       item.progress(progress)
       // In this process, `get` would also show progress that is not stored.
-      await until(
-        place,
-        async () => !!(await place.zk.exists(`${queue.path}/progress`))?.numChildren,
-      )
+      await until(place, async () => (await queue.get(id))?.progress === progress)
       assert(await queue.cancel(id, { running: true }))
       await until(place, async () => item.signal.aborted)
       await item[Symbol.asyncDispose]()

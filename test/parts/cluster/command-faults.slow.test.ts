@@ -30,7 +30,7 @@ for (const [name, code] of SHUTDOWNS) {
     await primary.said('the job begins')
     const cut = await run('reload', '--drain-timeout', '0', '--json')
     t.is(cut.code, 0)
-    t.regex(JSON.parse(cut.stdout).cutOff.join(), /of worker 1 .*cut off the item \/queues\/jobs\//)
+    t.regex(JSON.parse(cut.stdout).cutOff.join(), /of worker 1 .*cut off the item \/queues\/jobs#/)
 
     await eventually('the job runs again', () => primary.lines.length === 2, HANG_MS)
     const reload = Child.start(t, COMMAND, ['reload', '--dir', data, '--timeout', '1m'])
@@ -79,7 +79,7 @@ for (const call of ['shared.zk.close().then(() => process.exit())', 'process.exi
     t.notRegex((await run('reload')).stderr, /cut off/)
     await request(port, '/job')
     await primary.said('the job begins')
-    t.regex((await run('reload')).stderr, /has cut off the item \/queues\/jobs\//)
+    t.regex((await run('reload')).stderr, /has cut off the item \/queues\/jobs#/)
   })
 }
 

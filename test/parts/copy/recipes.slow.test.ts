@@ -17,7 +17,8 @@ for (const [name, use] of Object.entries({ ...USES, ...WORK_USES })) {
     await other.create('/app')
     await use(t, { one, two, until: (done) => world.until(done), cut: () => machine.cut() })
     await Promise.all([one.patient.sync(), two.patient.sync()])
-    await world.advance(100)
+    // A session follows a queue for half a minute after its last use.
+    await world.advance(name.startsWith('a Queue') ? 40_000 : 100)
     for (const replica of gateways.inside.replicas.values()) t.is(replica.status().watches, 0)
   })
 }

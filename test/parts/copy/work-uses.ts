@@ -4,14 +4,14 @@
  */
 import type { ExecutionContext } from 'ava'
 import type { Client } from '../../../lib/client/index.js'
-import { Counter, RateLimiter, schedule } from '../../../lib/recipes/index.js'
+import { Counter, Queue, RateLimiter, schedule } from '../../../lib/recipes/index.js'
 import type { QueueItem } from '../../../lib/recipes/index.js'
 import type { Pair } from './recipe-uses.js'
-import { PersistentQueue, queueOfKind } from '../recipes/queue/item-kinds.js'
 
 type Use = (t: ExecutionContext, pair: Pair) => Promise<void>
 
 const NOT_READY = { code: 'CONNECTION_LOSS', message: /await ready\(\) first/ }
+const NO_JOBS = { waiting: 0, running: 0, delayed: 0, dead: 0 }
 
 function numbers(count: number): number[] {
   return Array.from({ length: count }, (_, index) => index)
@@ -44,24 +44,21 @@ const counter: Use = async (t, { one, two, until, cut }) => {
 }
 
 const queueOrder: Use = async (t, { one, two, cut }) => {
-  for (const temporary of [false, true]) {
-    const path = `/deep/${temporary}/jobs`
-    const [first, second] = [one, two].map((client) => queueOfKind(client, path, { temporary }))
-    const putting = Promise.all(numbers(5).map((number) => first!.put(String(number))))
-    cut()
-    await putting
-    await second!.put('5')
-    await first!.put('urgent', { priority: 1 })
-    await first!.put('late', { delay: 300 })
-    const taken: string[] = []
-    while (taken.length < 8) taken.push(String(await second!.take()))
-    t.deepEqual(taken, ['urgent', '0', '1', '2', '3', '4', '5', 'late'])
-    second!.close()
-  }
+  const [first, second] = [new Queue(one, '/deep/er/jobs'), new Queue(two, '/deep/er/jobs')]
+  const putting = Promise.all(numbers(5).map((number) => first.put(String(number))))
+  cut()
+  await putting
+  await second.put('5')
+  await first.put('urgent', { priority: 1 })
+  await first.put('late', { delay: 300 })
+  const taken: string[] = []
+  while (taken.length < 8) taken.push(String(await second.take()))
+  t.deepEqual(taken, ['urgent', '0', '1', '2', '3', '4', '5', 'late'])
+  second.close()
 }
 
 const lockedItems: Use = async (t, { one, two, until, cut }) => {
-  const [first, second] = [new PersistentQueue(one, '/locked'), new PersistentQueue(two, '/locked')]
+  const [first, second] = [new Queue(one, '/locked'), new Queue(two, '/locked')]
   const taking = first.takeLocked()
   await second.put('a')
   await second.put('b')
@@ -70,19 +67,21 @@ const lockedItems: Use = async (t, { one, two, until, cut }) => {
   const requeuing = a.requeue({ atEnd: true })
   cut()
   await requeuing
-  await one.patient.delete(b.place.lock)
+  // An operator deletes the znodes of the processes that hold jobs.
+  for (const name of (await one.patient.getChildren('/locked/log')).children)
+    if (name.startsWith('owner-')) await one.patient.delete(`/locked/log/${name}`)
   await until(() => b.lost.aborted)
   for (const expected of ['b', 'a']) {
     const item = await first.takeLocked()
     t.is(String(item.data), expected)
     await item.done()
   }
-  t.deepEqual((await one.getChildren('/locked/items')).children, [])
+  t.deepEqual(await first.counts(), NO_JOBS)
   for (const queue of [first, second]) queue.close()
 }
 
 const deadLetters: Use = async (t, { one, two, until }) => {
-  const [first, second] = [new PersistentQueue(one, '/tries'), new PersistentQueue(two, '/tries')]
+  const [first, second] = [new Queue(one, '/tries'), new Queue(two, '/tries')]
   const attempts: string[] = []
   const consumer = (data: Buffer, { attempt }: QueueItem<Client>): void => {
     attempts.push(`${String(data)} ${attempt}`)
@@ -101,8 +100,7 @@ const deadLetters: Use = async (t, { one, two, until }) => {
   ending.abort(new Error('enough'))
   await t.throwsAsync(consuming, { message: 'enough' })
   first.close()
-  for (const folder of ['items', 'locks', 'begun', 'dead'])
-    t.deepEqual((await one.getChildren(`/tries/${folder}`)).children, [])
+  t.deepEqual(await second.counts(), NO_JOBS)
 }
 
 const rateLimiter: Use = async (t, { one, two, cut }) => {

@@ -26,8 +26,11 @@ function updates(shared: Shared): Promise<unknown>[] {
 test('a burst of puts fails only a call with a timeout of its own', async (t) => {
   const { world, one, errors } = await withShortDefault(t, 'clients', { timeout: TIMEOUT_MS })
   const begunAt = world.now
-  const puts = many(4000, (at) => one.queue('q').put(at, { id: `${at}` }))
+  const puts = many(4000, (at) => one.queue('q').put('x'.repeat(1000), { id: `${at}` }))
   await puts[0]
+  const hurriedAt = world.now
+  await reasonOf(one.queue('q').put(1, { timeout: TIMEOUT_MS }))
+  t.is(Math.round(world.now - hurriedAt), TIMEOUT_MS)
   const others = [
     one.lock('l', () => undefined),
     one.store('s').get('k'),
@@ -35,9 +38,6 @@ test('a burst of puts fails only a call with a timeout of its own', async (t) =>
     one.topic('t').publish(1),
     new KeyvStore(one, 'cache').get('k'),
   ]
-  const hurriedAt = world.now
-  await reasonOf(one.queue('q').put(1, { timeout: TIMEOUT_MS }))
-  t.is(Math.round(world.now - hurriedAt), TIMEOUT_MS)
   await Promise.all([...puts, ...others, one.store('s').set('k', 1)])
   t.true(world.now - begunAt > 2 * TIMEOUT_MS)
   t.deepEqual(errors, [])

@@ -21,24 +21,26 @@ inBoth(
   test,
   'a job that ends during its cancellation frees its key without an error',
   async (t, all) => {
+    const queue = new Queue(all.one.zk, '/q')
     for await (const item of whileCancelling(all)) {
       await item.done()
-      await all.zk.sync()
-      const { children } = all.zk.getChildrenSync('/q/temporary')
-      t.false(children.some((name) => name.startsWith('key=')))
+      await queue.put('next', { key: 'k' })
+      t.is(String(await queue.take()), 'next')
     }
   },
 )
 
-inBoth(test, 'a job stores no progress after its cancellation', async (t, all) => {
-  const writtenAt = (folder: string): number => {
-    const [name] = all.zk.existsSync(folder) ? all.zk.getChildrenSync(folder).children : []
-    return all.zk.existsSync(`${folder}/${name}`)?.mzxid ?? 0
-  }
+inBoth(test, 'the progress of a cancelled job does not show under its id', async (t, all) => {
+  const queue = new Queue(all.one.zk, '/q')
   for await (const item of whileCancelling(all)) {
     item.progress(1)
     await all.world.advance(200)
-    t.true(writtenAt('/q/progress') < writtenAt('/q/locks'))
-    await item.done()
+    t.is(await queue.get('a'), undefined)
+    await queue.put('', { id: 'a' })
+    const next = await queue.takeLocked()
+    item.progress(2)
+    await all.world.advance(200)
+    t.like(await queue.get('a'), { state: 'running', progress: undefined })
+    await Promise.all([item.done(), next.done()])
   }
 })

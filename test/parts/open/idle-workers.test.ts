@@ -213,9 +213,9 @@ inBoth(
     )
     seen.length = 0
     await world.advance(180_000)
-    // `open` looks for expired keys also without a worker.
+    // `open` looks for expired keys and unused queues also without a worker.
     t.deepEqual(
-      seen.filter((each) => !/^\/(adapters|limits|stores),/.test(String(each))),
+      seen.filter((each) => !/^\/(adapters|limits|queues|stores),/.test(String(each))),
       [],
     )
   },
@@ -275,16 +275,33 @@ test('the worker of a client that a full state has refused waits for space', asy
   t.deepEqual(await fetchExtras(zk, MAILS), { workers: 1 })
 })
 
-test('a worker that starts on a backlog needs no empty txns for its tokens', async (t) => {
+test('a worker that starts on a backlog needs fewer txns than jobs', async (t) => {
   await using world = await ensemble()
   const zk = await world.join(1)
   await using shared = await open({ session: zk })
   const queue = shared.queue('mails')
   for (let made = 0; made < 200; made++) await queue.put(made)
   const before = zk.replica.status().lastZxid
-  const tokens = new Set<number>()
-  queue.work((_, { token }) => void tokens.add(token), { concurrency: 20 })
+  let runs = 0
+  queue.work(() => void (runs += 1), { concurrency: 20 })
   await world.advance(1000)
-  t.is(tokens.size, 200)
+  t.is(runs, 200)
   t.true(zk.replica.status().lastZxid - before < 100)
 })
+
+inBoth(
+  test,
+  'a process that closes right after its last job leaves no znode of the queue',
+  async (t, { world, one, zk }) => {
+    await one.queue('kept').put('waits')
+    await one.queue('mails').put('a')
+    await new Promise((resolve) => one.queue('mails').work(resolve))
+    await world.advance(100)
+    await one.zk.close()
+    await world.advance(150_000)
+    t.deepEqual(zk.getChildrenSync('/queues').children, ['kept'])
+    t.is(await txnsInAMinute(world, zk), 0)
+    t.is((await new Queue(zk, '/queues/kept').counts()).waiting, 1)
+  },
+  1,
+)

@@ -104,14 +104,13 @@ inBoth(
   'a result that cannot be stored does not repeat its job',
   async (t, { one, zk, world, errors }) => {
     const queue = one.queue<number>('q')
-    const results = [/a/, 'x'.repeat(2 ** 20), 'x'.repeat(20_000), 'denied']
+    const results = [/a/, 'x'.repeat(2 ** 20), 'x'.repeat(20_000), 'x'.repeat(1000)]
     const runs: number[] = []
     queue.work((n) => (runs.push(n), results[n]), KEEP)
     for (const n of results.keys()) {
       if (n === 2) await zk.setQuota('/queues', { hardBytes: 10_000 })
-      if (n === 3)
-        await zk.setACL('/queues/q/completed', [{ scheme: 'world', id: 'anyone', perms: 1 }])
-      await queue.put(n, { id: `${n}` })
+      await queue.put(n, { id: `${n}`, delay: 1000 })
+      if (n === 3) await zk.setACL('/queues/q', [{ scheme: 'world', id: 'anyone', perms: 1 }])
       await t.throwsAsync(queue.result(`${n}`), NO_RESULT)
     }
     await world.advance(5000)
@@ -139,7 +138,7 @@ inBoth(
       1,
     )
     t.deepEqual(await idsOf(queue.withResults().list('completed')), ['d', 'f'])
-    await world.advance(30_000)
+    await world.advance(90_000)
     t.is(zk.existsSync('/queues/q'), null)
   },
 )
@@ -156,12 +155,12 @@ inBoth(
       retryDelay: 0,
     })
     await world.until(() => reports.length === 1)
+    const before = zk.replica.status().lastZxid
     for (let n = 1; n <= 1000; n++) reports[0]!(n)
     t.is((await other.get('a'))?.progress, 1000)
     await world.advance(500)
     t.is((await queue.get('a'))?.progress, 1000)
-    const [name] = zk.getChildrenSync('/queues/q/progress').children
-    t.is(zk.existsSync(`/queues/q/progress/${name}`)?.version, 1)
+    t.true(zk.replica.status().lastZxid - before <= 3)
     await world.advance(2000)
     reports[0]!('after the timeout')
     await world.advance(500)

@@ -18,7 +18,6 @@ import { text } from 'node:stream/consumers'
 import { parseArgs } from 'node:util'
 import { cpuMsOf } from '../../../benchmarks/harness/other-programs.js'
 import { machineLine, printRow, printTable } from '../../../benchmarks/harness/report.js'
-import { TEMPORARY_ITEMS } from '../../../lib/recipes/old-queue/znodes/queue-format.js'
 import '../../guard.js'
 import { eventually, freePorts, rootPath } from '../../support.js'
 import { LARGE, WORKERS, keyOf, valueOf } from './workload.js'
@@ -245,21 +244,21 @@ function questions(): [question: string, expected: string][] {
     ]
   return [
     ...common,
-    [`ls ${path}/${TEMPORARY_ITEMS}`, 'item-'],
+    [`ls ${path}`, 'segment-'],
     ['queue', LARGE],
     [`queue ${LARGE} --json`, `:${count}`],
     [`queue ${LARGE} get ${key}`, value],
     [`queue ${LARGE} list waiting --count 50`, 'text'],
     [`/api/queue?path=${path}&state=waiting`, `"total":${count}`],
     [`/api/queue?path=${path}&id=${key}`, value],
-    [`/api/znode?path=${path}/${TEMPORARY_ITEMS}`, '"matching"'],
+    [`/api/znode?path=${path}`, 'segment-'],
   ]
 }
 
 console.log(`${machineLine()}\n\n${count} ${kind}\n`)
 printTable(COLUMNS, [])
 await phase('start', start)
-// The workers consume the paused queue, so each keeps an index of it.
+// The workers consume the paused queue, so each keeps a copy of its jobs.
 if (kind === 'jobs') await command('queue', LARGE, 'pause', '--create')
 await phase('fill', () => askAll('fill').then(lookUp))
 await phase('reload', () => command('reload').then(lookUp))

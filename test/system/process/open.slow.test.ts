@@ -73,9 +73,8 @@ test.serial(
     await child.said('attempt 1')
     queue.work(() => t.fail('the job has gone to another process'))
     await pause(BLOCK_MS)
-    await eventually(
-      'the queue is empty',
-      async () => (await shared.zk.exists(queue.path)) === null,
+    await eventually('the queue is empty', async () =>
+      Object.values(await queue.counts()).every((count) => count === 0),
     )
     child.process.kill('SIGUSR2')
     t.like(await child.end(), { code: 0, stdout: 'working\nattempt 1\nthe same session: true\n' })
