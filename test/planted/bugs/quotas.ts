@@ -5,15 +5,9 @@ const FULL_QUOTA: Check = { kind: 'recipe', name: 'queue-full-quota', seed: 1 }
 
 export const QUOTAS: readonly Bug[] = [
   {
-    name: 'delay-without-reserve',
-    description: 'the end of a delay must fit into the quota, because it adds no znode',
-    edits: [
-      [
-        'recipes/queue/index/delay-scheduler.js',
-        'return withQuotaReserve(',
-        'return ((_, send) => send([]))(',
-      ],
-    ],
+    name: 'log-without-reserve',
+    description: "a queue's batches must fit into its quota",
+    edits: [['core/tree/leader/prepare.js', 'asksForQuotaReserve(multi.operations)', 'false']],
     checks: [FULL_QUOTA],
   },
   {

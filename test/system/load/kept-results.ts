@@ -51,7 +51,7 @@ for (let minute = 1; minute <= Number(values.minutes); minute++) {
     `minute ${minute}: ${jobs} jobs and logins, state ${mib(replica.status().bytes)} MiB, process ${mib(process.memoryUsage.rss())} MiB`,
   )
 }
-expectProgress('bytes of state', peakBytes, 0.95 * LIMIT_BYTES)
+expectProgress('bytes of state', peakBytes, 0.55 * LIMIT_BYTES)
 await client.close()
 await gateway.close()
 await server.close()

@@ -82,6 +82,11 @@ export interface Gate {
   extend(limits: CallLimits): CallLimits
 }
 
+/** The waiting writes of the session that has last used any queue of one replica or client. */
+class LastCaller {
+  held: ReadableLog['session']['scope']['held'] | undefined
+}
+
 export class JobWrites extends LogWrites<JobWrite, Result> {
   gate: Gate | undefined
   protected readonly keepsOrder = true
@@ -89,12 +94,14 @@ export class JobWrites extends LogWrites<JobWrite, Result> {
   readonly #copy: JobCopy
   /** A timeout names the queue, and not its log. */
   readonly #target: Pick<ReadableLog, 'session' | 'path'>
+  readonly #lastCaller: LastCaller
   readonly #refused: RefusedBatches<JobWrite>
   /** The new jobs in the batches that are sent without waiting for earlier ones. */
   #jobsInFlight = 0
 
   constructor(log: ReadableLog, copy: JobCopy, space: QueueSpace, hooks: BatchHooks) {
     super(log, copy, hooks)
+    this.#lastCaller = log.session.origin.context.of(LastCaller)
     this.#refused = new RefusedBatches(log, space, {
       attempt: (calls, usesReserve) => this.#attempt(calls, usesReserve),
       refuse: (calls, error) => this.refuse(calls, error),
@@ -105,6 +112,10 @@ export class JobWrites extends LogWrites<JobWrite, Result> {
   }
 
   override enqueue(call: JobWrite | Read): void {
+    // A job that has ended in another session of this process must be finished for this call.
+    const { held } = this.log.session.scope
+    if (this.#lastCaller.held !== held) this.#lastCaller.held?.submitAll()
+    this.#lastCaller.held = held
     if (this.gate?.holds(call) !== true) super.enqueue(call)
   }
 

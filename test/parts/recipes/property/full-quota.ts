@@ -2,16 +2,15 @@
 import type { Random } from '../../../../lib/core/base/random.js'
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
 import { op } from '../../../../lib/index.js'
-import type { Queue } from '../../../../lib/recipes/index.js'
+import { Queue } from '../../../../lib/recipes/index.js'
 import type { Property } from './frame.js'
 import { consumeDuring } from './queue-ids.js'
-import { queueOfKind } from '../queue/item-kinds.js'
 
-const QUEUES = ['/app/a', '/app/b', '/app/temporary']
+const QUEUES = ['/app/a', '/app/b', '/app/c']
 const JOBS_PER_QUEUE = 12
 
 function queuesOf(session: Coordinator): Queue<Coordinator>[] {
-  return QUEUES.map((path) => queueOfKind(session, path, { temporary: path.endsWith('temporary') }))
+  return QUEUES.map((path) => new Queue(session, path))
 }
 
 /** A job's data says what its worker does. */

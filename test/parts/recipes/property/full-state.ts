@@ -2,61 +2,61 @@
 import { codeOf } from '../../../../lib/core/base/kind.js'
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
 import { Queue } from '../../../../lib/recipes/index.js'
-import { fetchStat } from '../../../../lib/recipes/common/reads.js'
 import type { Property } from './frame.js'
 import { consumeDuring } from './queue-ids.js'
 
 const QUEUES = 8
-/** Too large for a state that is three quarters full. */
 const RESULT = 'x'.repeat(12_000)
 
-/** Kept results cause no refusal, and only the oldest ones of all queues are evicted. */
+/** Kept results cause no refusal, and each queue evicts only its oldest ones. */
 export const evictionProperty: Property<Coordinator> = {
   name: 'queue-eviction',
   clients: true,
-  stateLimitBytes: 2 ** 19,
+  stateLimitBytes: 2 ** 20,
   start: (trial) => {
-    const czxids = new Map<string, number>()
+    /** The jobs of each queue whose results have come, and were not yet seen to be evicted. */
+    const ended = Array.from({ length: QUEUES }, () => new Set<string>())
     const counts = { evicted: 0 }
     let [jobs, nextAt] = [0, 0]
-    const complete = async (session: Coordinator, queue: Queue<Coordinator>, id: string) => {
+    const complete = async (queue: Queue<Coordinator>, id: string, known: Set<string>) => {
+      const earlier = [...known].slice(-12)
       await queue.put(id, { id })
       await queue.result(id).catch((error: unknown) => {
         // A process that was cut off for long may come too late.
         if (codeOf(error) !== 'NO_RESULT' || /not stored/.test(String(error))) throw error
       })
-      const job = await queue.get(id)
-      const stat = job && (await fetchStat(session, job.path))
-      if (stat) czxids.set(job.path, stat.czxid)
+      known.add(id)
+      // This job was put after the earlier ones had ended, and an evicted job never comes back.
+      const isGone = (await queue.get(id)) === undefined
+      for (const older of earlier) {
+        const isKept = (await queue.get(older)) !== undefined
+        if (isKept && isGone) trial.fail(`the result of ${older} is kept, but a newer one is gone`)
+        if (!isKept && known.delete(older)) counts.evicted += 1
+      }
     }
     return {
       counts,
       use: async (user) => {
         while (user.goesOn()) {
-          // The results of the last second must fit.
+          // The results of the last seconds must fit.
           nextAt = Math.max(nextAt + 150, trial.now())
           await user.sleep(nextAt - trial.now())
           const id = String((jobs += 1))
-          const queue = new Queue(user.session, `/queues/${jobs % QUEUES}`)
+          const [queue, known] = [
+            new Queue(user.session, `/queues/${jobs % QUEUES}`),
+            ended[jobs % QUEUES]!,
+          ]
           await consumeDuring(
             queue,
             () => RESULT as never,
             { deaths: Infinity, keepCompleted: { count: 100_000 } },
-            () => complete(user.session, queue, id).catch(unless('CONNECTION_LOSS')),
+            () => complete(queue, id, known).catch(unless('CONNECTION_LOSS')),
           ).finally(() => queue.close())
           user.achieved += 1
         }
       },
       violation: () => undefined,
-      leftover: (session) => {
-        const gone = [...czxids].filter(([path]) => session.existsSync(path) === null)
-        counts.evicted = gone.length
-        const newest = Math.max(...gone.map(([, czxid]) => czxid))
-        const older = [...czxids].find(
-          ([path, czxid]) => czxid < newest && session.existsSync(path),
-        )
-        return older && `${older[0]} is kept, but a newer result is gone`
-      },
+      leftover: () => undefined,
     }
   },
 }

@@ -1,16 +1,12 @@
 // What a queue tells about its jobs during and after their attempts, and which of them it keeps.
 import test from 'ava'
-import { op } from '../../../../lib/index.js'
+import type { Coordinator } from '../../../../lib/index.js'
 import { Queue } from '../../../../lib/recipes/index.js'
-import { writingStep } from '../../../../lib/recipes/old-queue/management/bulk-changes.js'
-import { evictCompleted } from '../../../../lib/recipes/old-queue/outcomes/retention.js'
-import { warningsLike } from '../../../support.js'
-import { namesIn, watchesOf } from '../support.js'
+import { watchesOf } from '../support.js'
 import { bury, fail, listenersOf, oneVoter, permit, work } from './small-state.js'
-import { valuesIn } from './support.js'
+import { UNUSED_MS, valuesIn } from './support.js'
 
 const KEEP = { keepCompleted: { count: 9 } }
-const COMPLETED = 'completed' as never
 
 test('a waiting result reports its own dead letter, not an older one with its id', async (t) => {
   const { zk, queue } = await oneVoter(t)
@@ -27,21 +23,15 @@ test('a waiting result reports its own dead letter, not an older one with its id
 })
 
 test('a waiting result does not report the dead letter of a later job', async (t) => {
-  const { world, zk, queue } = await oneVoter(t)
+  const { world, queue } = await oneVoter(t)
   await bury(queue, '')
-  const path = (await queue.put('', { id: 'a' }))!
+  await queue.put('', { id: 'a' })
   const waiting = t.throwsAsync(queue.result('a'), {
     code: 'NO_RESULT',
     message: `the job "a" of /q has no result: it is unknown, was cancelled or cleared, or is not kept by the option 'keepCompleted' of its worker`,
   })
   await world.advance(50)
-  const letter = '/q/dead/item-0100-id=a,1.1-1'
-  await zk.multi([
-    op.delete(path),
-    op.delete('/q/temporary/id=a,'),
-    op.create(letter),
-    op.create(`${letter}/failure`, `{"createdAt":${zk.clock.wall()}}`),
-  ])
+  await Promise.all([queue.cancel('a'), bury(queue, 'later', { id: 'a' })])
   t.like(await waiting, { path: '/q' })
 })
 
@@ -54,13 +44,15 @@ test('an id means its newest job, whether that is completed or dead', async (t) 
     t.is(String((await queue.get('a'))?.data), text)
   }
   t.deepEqual(await valuesIn(queue, 'dead', 1), ['bad 2', 'bad 3'])
-  t.deepEqual(await valuesIn(queue, COMPLETED), ['good 1', 'good 2', 'good 3'])
+  t.deepEqual(await valuesIn(queue, 'completed'), ['good 1', 'good 2', 'good 3'])
 })
 
 test('a job keeps its time of creation through all states, and shows only their times', async (t) => {
   const { world, zk, queue } = await oneVoter(t)
-  const path = (await queue.put('no', { id: 'a', key: 'k', priority: 3, delay: 100 }))!
-  const { ctime } = zk.existsSync(path)!
+  const before = zk.clock.wall()
+  await queue.put('no', { id: 'a', key: 'k', priority: 3, delay: 100 })
+  const ctime = Number((await queue.get('a'))!.createdAt)
+  t.true(ctime >= Math.floor(before) && ctime <= zk.clock.wall())
   const shows = async (state: string, attempts: number, fields: string): Promise<void> => {
     const job = (await queue.get('a'))!
     t.like(job, { state, attempts, id: 'a', key: 'k', priority: 3, createdAt: new Date(ctime) })
@@ -86,41 +78,26 @@ test('a job keeps its time of creation through all states, and shows only their 
   t.like(await queue.get('a'), { startedAt })
 })
 
-test('foreign znodes among ended jobs are skipped, and a damaged result is reported', async (t) => {
-  const { zk, queue } = await oneVoter(t)
-  for (const name of ['dead/other', 'completed/other', 'completed/id=a,1.1'])
-    await zk.createPath(`/q/${name}`, 'x')
-  t.deepEqual(
-    [await queue.deadLetters(), await valuesIn(queue, 'dead'), await valuesIn(queue, COMPLETED)],
-    [[], [], ['x']],
-  )
-  await t.throwsAsync(queue.result('a'), {
-    code: 'NO_RESULT',
-    message: 'the job "a" of /q is completed, but its result was not stored: its record is invalid',
-  })
-  t.deepEqual([await evictCompleted(zk, '/q'), await evictCompleted(zk, '/q')], [true, false])
-})
-
 test('a dead letter that cannot be put back says why', async (t) => {
   const { zk, queue } = await oneVoter(t)
   await bury(queue, '', { id: 'a' })
   const letter = (await queue.deadLetters())[0]!
   const { path } = letter
-  await permit(zk, '/q/dead', 17)
+  await permit(zk, '/q/log', 17)
   await t.throwsAsync(queue.retryAll(), { code: 'NO_AUTH' })
   await t.throwsAsync(queue.clear('dead'), { code: 'NO_AUTH' })
-  await permit(zk, '/q/dead', 31)
+  await permit(zk, '/q/log', 31)
   await queue.put('', { id: 'a' })
   t.like(await t.throwsAsync(letter.retry()), {
     code: 'NODE_EXISTS',
-    path,
+    path: '/q',
     message: `the dead letter ${path} stays, because another item with its id is in the queue`,
   })
   await letter.delete()
   t.like(await t.throwsAsync(letter.retry()), {
     code: 'NO_NODE',
-    path,
-    message: `no znode ${path}`,
+    path: '/q',
+    message: `the dead letter ${path} is gone`,
   })
 })
 
@@ -135,7 +112,7 @@ test('retention deletes the oldest jobs by count and by age, and ends with its w
   const keptAfter = async (ms: number, ...texts: string[]): Promise<string> => {
     for (const text of texts) await queue.put(text)
     await world.advance(ms)
-    return [...(await valuesIn(queue, COMPLETED)), ...(await valuesIn(queue, 'dead'))].join(' ')
+    return [...(await valuesIn(queue, 'completed')), ...(await valuesIn(queue, 'dead'))].join(' ')
   }
   t.is(
     await keptAfter(1200, 'a', 'b', 'c', 'a!', 'b!', 'c!'),
@@ -146,35 +123,9 @@ test('retention deletes the oldest jobs by count and by age, and ends with its w
   t.is(await keptAfter(2000), 'd d!')
   await stop()
   queue.close()
-  t.deepEqual([await keptAfter(2000), watchesOf(zk)], ['d d!', 0])
-})
-
-test('a job completes once although an ACL protects the results', async (t) => {
-  const { world, zk, queue } = await oneVoter(t, '/sealed')
-  const warnings = warningsLike(t, /\/sealed/)
-  await zk.createPath('/sealed/completed/1.1')
-  await permit(zk, '/sealed/completed', 1)
-  const errors: unknown[] = []
-  const path = await queue.put('')
-  const stop = work(queue, () => 1, {
-    keepCompleted: { age: 0 },
-    onError: (error) => errors.push(error),
-  })
-  await world.advance(2200)
-  await stop()
-  t.like(errors, [
-    {
-      code: 'NO_RESULT',
-      path,
-      message:
-        'the job is completed, but its result was not stored: the write was refused with NO_AUTH',
-    },
-    undefined,
-  ])
-  t.is(zk.existsSync(path), null)
-  t.deepEqual(await warnings(), [
-    'the completed jobs of /sealed cannot be deleted, because of an ACL',
-  ])
+  t.is(await keptAfter(2000), 'd d!')
+  await world.advance(UNUSED_MS)
+  t.is(watchesOf(zk), 0)
 })
 
 test('a bulk call works in batches of 200, and a listing returns each item once', async (t) => {
@@ -192,21 +143,16 @@ test('a bulk call works in batches of 200, and a listing returns each item once'
   t.deepEqual(steps, ['200/201', '201/201', '200/200'])
 })
 
-test('a bulk call says when it may have changed some items', async (t) => {
-  const step = (code: string, resumes: boolean, signal?: AbortSignal): Promise<never> =>
-    writingStep({ session: { resumes } as never, step: (run) => run(signal) }, () =>
-      Promise.reject(Object.assign(new Error(code), { code })),
-    )
-  const code = 'OUTCOME_UNKNOWN'
-  await t.throwsAsync(step('SESSION_EXPIRED', true), {
-    code,
-    message: /its session has expired, and it may have changed some of the items/,
-  })
-  await t.throwsAsync(step('ANY', true, AbortSignal.abort()), {
-    code,
-    message: /it was aborted, and may have changed some of the items/,
-  })
-  await t.throwsAsync(step('SESSION_EXPIRED', false), { code: 'SESSION_EXPIRED' })
+test('a bulk call that is aborted while it writes says that it may have changed some items', async (t) => {
+  const { zk, queue } = await oneVoter(t)
+  await queue.put('')
+  const aborting = new AbortController()
+  const filter = (): boolean => {
+    zk.clock.afterTurn(() => zk.clock.afterTurn(() => aborting.abort()))
+    return true
+  }
+  const clearing = queue.clear('waiting', { filter, signal: aborting.signal })
+  await t.throwsAsync(clearing, { code: 'OUTCOME_UNKNOWN' })
 })
 
 test("a computed backoff is bounded, and gives way to the job's own or to the default", async (t) => {
@@ -279,38 +225,38 @@ test('progress is merged into few writes, and ends with its attempt', async (t) 
   const other = new Queue(await zk.replica.openSession(), '/q')
   await queue.put('', { id: 'a' })
   const item = await queue.takeLocked()
+  const writes = (): number => zk.existsSync('/q/log')!.cversion
+  const before = writes()
   for (const value of [1, 2, 3]) item.progress(value)
   await world.advance(50)
-  t.like([await queue.get('a'), await other.get('a')], [{ progress: 3 }, { progress: 1 }])
+  t.like(await other.get('a'), { progress: 1 })
   await world.advance(400)
-  item.progress(4)
-  t.like(await zk.exists(`/q/progress/${namesIn(zk, '/q/progress')[0]}`), {
-    version: 2,
-    ephemeralOwner: zk.id,
-  })
+  t.like([await other.get('a'), writes() - before], [{ progress: 3 }, 2])
   await item.requeue()
   item.progress(5)
   await world.advance(200)
-  t.deepEqual(namesIn(zk, '/q/progress'), [])
+  await queue.takeLocked()
+  t.false('progress' in (await other.get('a'))!)
 })
 
-test('a lock that a blocked thread has lost goes unnoticed only if the job could not know', async (t) => {
-  const { world, queue } = await oneVoter(t)
-  const items = []
-  for (const field of ['data', 'held', 'token', 'session', 'signal', 'data', 'data'] as const) {
-    await queue.put('')
-    const item = await queue.takeLocked()
-    t.truthy(item[field])
-    t.is(item.lapse(), undefined)
-    items.push(item)
-  }
-  await items[6]!.done()
-  await world.blockMainThread(1, 11_000)
-  await world.advance(50)
-  t.false(items[5]!.held)
-  t.deepEqual(
-    items.map((item) => item.lapse()),
-    ['unnoticed', 'unnoticed', 'noticeable', 'noticeable', 'noticeable', 'noticeable', undefined],
-  )
-  t.true(items[0]!.signal.aborted && items[4]!.signal.aborted)
-})
+for (const [field, runs] of [
+  ['data', 1],
+  ['held', 1],
+  ['token', 2],
+  ['session', 2],
+  ['signal', 2],
+] as const)
+  test(`a job that reads item.${field}, and then blocks its thread beyond its session, runs ${runs === 1 ? 'once' : 'again'}`, async (t) => {
+    const { world, zk } = await oneVoter(t)
+    const queue = new Queue<Coordinator>(await zk.replica.openSession({ resume: true }), '/q')
+    await queue.put('', { id: 'a' })
+    let count = 0
+    const job: Parameters<typeof work>[1] = async (_, item) => {
+      if ((count += 1) > 1) return
+      t.truthy(item[field])
+      await world.blockMainThread(1, 20_000)
+    }
+    work(queue, job, KEEP)
+    await queue.result('a')
+    t.is(count, runs)
+  })

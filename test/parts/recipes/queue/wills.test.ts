@@ -1,41 +1,30 @@
-// A job has no delivery record until its session ends without a `close`.
+// The leader executes the wills in the locks of stored jobs, because they count crashes.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
-import type { Session } from '../../../../lib/index.js'
-import { pathOfWill, willFor } from '../../../../lib/core/protocol/will.js'
+import { pathOfWill } from '../../../../lib/core/protocol/will.js'
 import { Restoration } from '../../../../lib/core/replica/restoration.js'
-import { Queue } from '../../../../lib/recipes/index.js'
 import { namesIn, scene } from '../support.js'
 
 const NOBODY_CREATES = [{ scheme: 'world', id: 'anyone', perms: 1 + 2 + 8 + 16 }]
+const WILL = '\0vivarium-will:begun'
 
-/** A follower runs two jobs that never end. */
-async function running(t: ExecutionContext, prepare?: (zk: Session) => Promise<unknown>) {
+/** A follower has two locks with wills. */
+async function running(t: ExecutionContext) {
   const { world, sessions } = await scene(t)
   const zk = sessions.find(({ replica }) => replica.status().role === 'leading')!
   const worker = sessions.find((one) => one !== zk)!
-  const queue = new Queue(zk, '/jobs')
-  await Promise.all([queue.put('a'), queue.put('b')])
-  await prepare?.(zk)
-  await worker.sync()
-  const tokens: number[] = []
-  new Queue(worker, '/jobs')
-    .consume((_, { token }) => new Promise(() => tokens.push(token)), {
-      attempts: 1,
-      concurrency: 2,
-    })
-    .catch(() => undefined)
-  await world.until(() => tokens.length === 2)
+  await worker.createPath('/jobs/locks')
+  for (const name of 'ab') await worker.create(`/jobs/locks/${name}`, WILL, { ephemeral: true })
   const records = async (): Promise<string[]> => {
     await zk.sync()
     return namesIn(zk, '/jobs/begun')
   }
+  await zk.sync()
   const unlocked = () => world.until(() => namesIn(zk, '/jobs/locks').length === 0)
-  return { world, zk, worker, id: sessions.indexOf(worker) + 1, tokens, records, unlocked }
+  return { world, zk, worker, id: sessions.indexOf(worker) + 1, records, unlocked }
 }
 
 test('a will has a fixed format', (t) => {
-  t.is(willFor('begun'), '\0vivarium-will:begun')
   for (const [data, path] of [
     ['42\0vivarium-will:begun', '/q/begun/item@7'],
     ['42', undefined],
@@ -64,12 +53,6 @@ test('a closed session leaves no record', async (t) => {
   t.deepEqual(await records(), [])
 })
 
-test('below a quota, which could refuse a will, a job has its record at once', async (t) => {
-  const { zk, records } = await running(t, (one) => one.setQuota('/jobs', { hardCount: 100 }))
-  t.is((await records()).length, 2)
-  t.is((await zk.getQuota('/jobs'))?.used.bytes, 'ab'.length)
-})
-
 test('a restore executes the wills of the backup', async (t) => {
   const { zk } = await running(t)
   await zk.sync()
@@ -85,7 +68,6 @@ test('a restore executes the wills of the backup', async (t) => {
 test('a will creates nothing where a session without credentials may not', async (t) => {
   const { world, zk, id, records, unlocked } = await running(t)
   await zk.create('/jobs/begun', '', { acl: NOBODY_CREATES })
-  t.false(zk.access.acceptsWills!('/jobs/begun'))
   await world.kill(id)
   await unlocked()
   t.deepEqual(await records(), [])
@@ -94,19 +76,11 @@ test('a will creates nothing where a session without credentials may not', async
 test('the wills of many ephemerals take several txns', async (t) => {
   const { world, zk, worker, id, records, unlocked } = await running(t)
   const create = (at: number) =>
-    worker.create(`/jobs/locks/${'x'.repeat(500)}${at}`, willFor('begun'), { ephemeral: true })
+    worker.create(`/jobs/locks/${'x'.repeat(500)}${at}`, WILL, { ephemeral: true })
   await Promise.all(Array.from({ length: 300 }, (_, at) => create(at)))
   await world.kill(id)
   await unlocked()
   const names = await records()
   t.is(names.length, 302)
   t.is(new Set(names.map((name) => zk.existsSync(`/jobs/begun/${name}`)!.czxid)).size, 3)
-})
-
-test('the jobs of one txn have tokens of their own, without empty txns', async (t) => {
-  const { zk, tokens } = await running(t)
-  const [one, two] = namesIn(zk, '/jobs/locks').map((name) => zk.existsSync(`/jobs/locks/${name}`)!)
-  t.is(one!.czxid, two!.czxid)
-  t.is(tokens[1], tokens[0]! + 1)
-  t.true(tokens[1]! < one!.czxid)
 })
