@@ -10,7 +10,7 @@ import type { Contents, OpenQueue } from './stored/open-queue.js'
 import { byPlace } from './table/job-order.js'
 import type { JobTable } from './table/job-table.js'
 import type { Job } from './table/job.js'
-import { labelOf } from './working/attempt.js'
+import { labelOf, progressOf } from './working/attempt.js'
 import { isGone, orphansOf } from './working/owners.js'
 
 export type ListedState = QueueState | 'completed'
@@ -92,6 +92,7 @@ type Fields = Omit<Listed, 'value' | 'data' | 'error' | 'stack'> & { readonly ch
 function fieldsOf({ path, copy }: OpenQueue, job: Job, state: ListedState): Fields {
   const { id, key, priority, failures } = job
   const run = state === 'running' ? job.run : undefined
+  const progress = run && progressOf(job)
   const changedAt = dateOf(job.changedAt)
   return {
     path: labelOf(path, job.number),
@@ -104,7 +105,7 @@ function fieldsOf({ path, copy }: OpenQueue, job: Job, state: ListedState): Fiel
     dueAt: state === 'delayed' ? dateOf(job.dueAt - copy.table.shiftMs) : undefined,
     startedAt: run && dateOf(run.startedAt),
     failedAt: failures > 0 && state !== 'completed' ? changedAt : undefined,
-    ...(run?.progress !== undefined && { progress: decodeValue(run.progress) }),
+    ...(progress !== undefined && { progress: decodeValue(progress) }),
     changedAt,
   }
 }

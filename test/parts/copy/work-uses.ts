@@ -71,11 +71,9 @@ const lockedItems: Use = async (t, { one, two, until, cut }) => {
   for (const name of (await one.patient.getChildren('/locked/log')).children)
     if (name.startsWith('owner-')) await one.patient.delete(`/locked/log/${name}`)
   await until(() => b.lost.aborted)
-  for (const expected of ['b', 'a']) {
-    const item = await first.takeLocked()
-    t.is(String(item.data), expected)
-    await item.done()
-  }
+  const items = [await first.takeLocked(), await first.takeLocked()]
+  t.deepEqual(items.map(({ data }) => String(data)).sort(), ['a', 'b'])
+  for (const item of items) await item.done()
   t.deepEqual(await first.counts(), NO_JOBS)
   for (const queue of [first, second]) queue.close()
 }

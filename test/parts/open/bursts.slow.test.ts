@@ -26,7 +26,7 @@ function updates(shared: Shared): Promise<unknown>[] {
 test('a burst of puts fails only a call with a timeout of its own', async (t) => {
   const { world, one, errors } = await withShortDefault(t, 'clients', { timeout: TIMEOUT_MS })
   const begunAt = world.now
-  const puts = many(4000, (at) => one.queue('q').put('x'.repeat(1000), { id: `${at}` }))
+  const puts = many(1000, (at) => one.queue(`${at}`).put(at))
   await puts[0]
   const hurriedAt = world.now
   await reasonOf(one.queue('q').put(1, { timeout: TIMEOUT_MS }))

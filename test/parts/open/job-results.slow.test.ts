@@ -112,11 +112,11 @@ inBoth(
       await queue.put(n, { id: `${n}`, delay: 1000 })
       if (n === 3) await zk.setACL('/queues/q', [{ scheme: 'world', id: 'anyone', perms: 1 }])
       await t.throwsAsync(queue.result(`${n}`), NO_RESULT)
+      t.is((await queue.withResults().get(`${n}`))?.state, n < 3 ? 'completed' : undefined)
     }
     await world.advance(5000)
     t.deepEqual(runs, [0, 1, 2, 3])
     t.deepEqual(errors, Array(4).fill('queue q: NO_RESULT'))
-    t.deepEqual(await idsOf(queue.withResults().list('completed')), ['0', '1', '2'])
   },
 )
 
@@ -155,12 +155,13 @@ inBoth(
       retryDelay: 0,
     })
     await world.until(() => reports.length === 1)
-    const before = zk.replica.status().lastZxid
     for (let n = 1; n <= 1000; n++) reports[0]!(n)
     t.is((await other.get('a'))?.progress, 1000)
     await world.advance(500)
     t.is((await queue.get('a'))?.progress, 1000)
-    t.true(zk.replica.status().lastZxid - before <= 3)
+    const log = zk.getChildrenSync('/queues/q/log').children
+    const stored = log.map((name) => zk.getDataSync(`/queues/q/log/${name}`).data).join('')
+    t.is(stored.match(/"progress"/g)?.length, 2)
     await world.advance(2000)
     reports[0]!('after the timeout')
     await world.advance(500)
@@ -286,10 +287,8 @@ inBoth(
 
 test('completed jobs take at most a quarter of the state', async (t) => {
   const { world, one } = await services(t, 'replicas')
-  const { origin } = one.zk.current
-  Object.defineProperty(one.zk.current, 'origin', {
-    value: { ...origin, stateLimitBytes: () => 2 ** 23 },
-  })
+  const origin = { ...one.zk.origin, stateLimitBytes: () => 2 ** 23 }
+  for (const zk of [one.zk, one.zk.current]) Object.defineProperty(zk, 'origin', { value: origin })
   const queue = one.queue('q')
   queue.work(() => 'x'.repeat(800_000), KEEP)
   for (const id of ['a', 'b', 'c', 'd']) await queue.put(0, { id })

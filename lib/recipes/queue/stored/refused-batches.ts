@@ -183,8 +183,10 @@ export class RefusedBatches<Write extends RefusableWrite> {
   async #divide(calls: readonly Write[], retry: Retry, cut: number): Promise<void> {
     const jobs = calls.filter(addsJob)
     if (jobs.length === 0) return this.#reduce(this.#sendable(calls, retry), retry.error)
-    if (jobs.length === 1) retry.refusedBytes = Math.floor(bytesOf(jobs[0]!) / 2)
-    for (const all of jobs.length === 1 ? [calls] : [calls.slice(0, cut), calls.slice(cut)]) {
+    // Beside a result or an error, the job may not be what has not fitted.
+    const isCause = jobs.length === 1 && !calls.some(hasNote)
+    if (isCause) retry.refusedBytes = Math.floor(bytesOf(jobs[0]!) / 2)
+    for (const all of isCause ? [calls] : [calls.slice(0, cut), calls.slice(cut)]) {
       const part = this.#sendable(all, retry)
       if (!(await this.#fits(part))) await this.#divide(part, retry, Math.ceil(part.length / 2))
     }

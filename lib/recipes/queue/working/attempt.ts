@@ -48,6 +48,8 @@ export class Attempt {
   /** Why the work should stop, although the job is still held. */
   interruption: unknown
   isCancelled = false
+  /** True if the job has succeeded with a result, which may still be refused. */
+  hasResult = false
   /** True if the job has been lost with the session's lease. */
   hasLapsed = false
   /** True if the job has been lost because the thread was blocked. */
@@ -177,6 +179,7 @@ export class Attempt {
   succeed(note: string | undefined): JobWrite {
     const { job, holder } = this
     const write = this.end(this.completion(note), note)
+    this.hasResult = note !== undefined
     if (job.crashes > 0)
       write.result.then((isDone) => {
         if (isDone === true) new Suspects(holder.queue.session, holder.queue.path).clear(job)

@@ -10,6 +10,7 @@
  */
 import { codeOf } from '../../../core/base/kind.js'
 import { withoutContext } from '../../../app/api/caller-context.js'
+import { handled } from '../../../app/api/deferred.js'
 import { isOneOf } from '../../../app/api/ignored-errors.js'
 import { refusalError } from '../../../app/api/refusal.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
@@ -17,6 +18,7 @@ import type { TimerHandle } from '../../../app/session/lifecycle/port.js'
 import { supervision } from '../../../app/session/lifecycle/supervision.js'
 import { Users, perPath } from '../../common/per-path.js'
 import { onAliveChange } from '../../common/session-lifecycle.js'
+import { useReserve } from '../../log/log-znodes.js'
 import type { JobWrite } from '../stored/job-writes.js'
 import { failureNote } from '../stored/notes.js'
 import type { OpenQueue, QueueListener } from '../stored/open-queue.js'
@@ -418,6 +420,13 @@ export class Dispatcher implements Holder, QueueListener {
    * the session ends, because their functions may still run.
    */
   readonly onClose = (): void => {
+    const { writes, log } = this.queue
+    // A result that is refused now gets no second try, so its job is also completed without it.
+    for (const attempt of this.#attempts.keys()) {
+      if (!attempt.hasResult) continue
+      attempt.hasResult = false
+      void handled(writes.sendWith(useReserve(log), attempt.completion(undefined)))
+    }
     if (this.#owner !== undefined && supervision()?.blamesJobs !== true) {
       if (this.#isTaking || this.#attempts.size > 0) this.#tell('excuse')
       forgetOwner(this.session, this.queue.path, this.#owner)
