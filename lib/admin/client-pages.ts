@@ -9,7 +9,7 @@ import { fetchChildren } from '../recipes/common/reads.js'
 import { fetchQueueNames } from '../recipes/queue/stored/worker-format.js'
 import { abortable } from '../recipes/common/requests.js'
 import { withTimeout } from '../recipes/common/timeouts.js'
-import { fetchCounts, fetchOldestAgeMs } from '../recipes/old-queue/index/item-scan.js'
+import { OpenQueue } from '../recipes/queue/stored/open-queue.js'
 import { expiryMetricsOf } from '../app/api/expiry-watch.js'
 import { READ_REFUSED, ignoring } from '../app/api/ignored-errors.js'
 import { JSON_TYPE } from './answer.js'
@@ -18,10 +18,10 @@ import { JobMetrics } from './job-metrics.js'
 import { metricsAnswer, metricsLines, supervisorMetrics } from './metrics-text.js'
 import { health } from './pages.js'
 import type { Pages } from './pages.js'
-import { fetchExtras } from './queue-extras.js'
+import { SCRAPE_INTERVAL_MS_MAX, fetchExtras, isInUse, surveyQueue } from './queue-figures.js'
+import type { QueueFigures } from './queue-figures.js'
 import { queueLines, summarize } from './queue-metrics.js'
 import type { QueueSummary } from './queue-metrics.js'
-import type { QueueFigures } from './queue-tally.js'
 import { NAMED_MAX, SCHEDULES, fetchSchedule, scheduleLines } from './schedule-metrics.js'
 import type { ScheduleFigures } from './schedule-metrics.js'
 import type { Token } from './token.js'
@@ -114,12 +114,15 @@ async function fetchAll<T>(
   ).catch(ignoring('read the znodes of a page', READ_REFUSED, 'TimeoutError'))
 }
 
-/** The result is empty if the queue stores nothing and has no worker. */
+/** The result is empty if the queue stores nothing and has no worker, or is damaged. */
 async function fetchQueue(session: Coordinator, path: string): Promise<QueueFigures[]> {
-  const [counts, extras] = await Promise.all([
-    fetchCounts(session, path),
+  const queue = OpenQueue.of(session, path)
+  queue.unusedMs = SCRAPE_INTERVAL_MS_MAX
+  const [survey, extras] = await Promise.all([
+    queue
+      .read((table) => surveyQueue(queue, table))
+      .catch(ignoring('read the jobs of a queue', 'BAD_DATA')),
     fetchExtras(session, path),
   ])
-  if (!Object.values({ ...counts, ...extras }).some((count) => count > 0)) return []
-  return [{ path, counts, ...extras, oldestAgeMs: await fetchOldestAgeMs(session, path) }]
+  return survey === undefined ? [] : [{ ...survey.figures, ...extras }].filter(isInUse)
 }

@@ -12,7 +12,8 @@ import type { IncomingMessage } from 'node:http'
 import type { StatusAnswer } from '../shell/directory/query-message.js'
 import { openNoteWriter } from '../app/tools/directory-members.js'
 import type { DirectoryMember, NoteWriter } from '../app/tools/directory-members.js'
-import type { ReplicaHandle } from '../app/session/session.js'
+import type { ReplicaHandle, Session } from '../app/session/session.js'
+import { viewOf } from '../app/view/gateway-sessions.js'
 import { roleMetricsOf } from '../app/view/status.js'
 import { clearInterval, setInterval } from '../shell/time/real-time.js'
 import type { Timer } from '../shell/time/real-time.js'
@@ -23,11 +24,14 @@ import { Endpoints } from './endpoints.js'
 import { JobMetrics } from './job-metrics.js'
 import { metricsAnswer, metricsLines, supervisorMetrics } from './metrics-text.js'
 import type { Figures, IsNamed } from './metrics-text.js'
+import { isInUse } from './queue-figures.js'
+import type { QueueFigures } from './queue-figures.js'
 import { queueLines, summarize } from './queue-metrics.js'
 import type { QueueSummary } from './queue-metrics.js'
-import { countQueues } from './queue-tally.js'
 import { isSchedulePath, readSchedules, scheduleLines } from './schedule-metrics.js'
 import type { ScheduleFigures } from './schedule-metrics.js'
+import { inSlices } from './slices.js'
+import { TreeQueues } from './tree-queues.js'
 
 const NOTE_INTERVAL_MS = 1000
 
@@ -66,6 +70,7 @@ interface Note extends Partial<Pick<Figures, 'metrics' | 'histograms' | 'jobs'>>
 export class Metrics {
   readonly #replica: ReplicaHandle
   readonly #directory: Directory
+  readonly #session: Session | undefined
   readonly #durations = new Durations()
   readonly #jobs = new JobMetrics()
   readonly #endpoints = new Endpoints(() => this.#writeNote())
@@ -78,7 +83,8 @@ export class Metrics {
   readonly #shared = new Set<string>()
   #scanning: Promise<[QueueSummary, ScheduleFigures[]]> | undefined
 
-  constructor(replica: ReplicaHandle, directory: Directory) {
+  constructor(replica: ReplicaHandle, directory: Directory, session?: Session) {
+    this.#session = session
     this.#replica = replica
     this.#directory = directory
     this.#notes = openNoteWriter(replica)
@@ -113,11 +119,22 @@ export class Metrics {
   }
 
   async #scan(): Promise<[QueueSummary, ScheduleFigures[]]> {
-    const paths: string[] = []
-    const queues = await countQueues(this.#replica, (path) => {
-      if (isSchedulePath(path)) paths.push(path)
+    const view = viewOf(this.#replica)
+    if (view === undefined) return [await summarize([]), []]
+    const { znodes } = view.localState.tree
+    const queues = new TreeQueues(znodes, () => view.clock.wall(), this.#session)
+    const schedules: string[] = []
+    await inSlices(znodes, ([path, znode]) => {
+      queues.add(path, znode)
+      if (isSchedulePath(path)) schedules.push(path)
     })
-    return [await summarize(queues), await readSchedules(this.#replica, paths)]
+    const all: QueueFigures[] = []
+    const survey = async (path: string): Promise<void> => {
+      const { figures } = (await queues.survey(path)) ?? {}
+      if (figures !== undefined && isInUse(figures)) all.push(figures)
+    }
+    await inSlices(queues.paths, survey, 1)
+    return [await summarize(all), await readSchedules(this.#replica, schedules)]
   }
 
   async #figures(request: IncomingMessage, scope: 'directory' | null): Promise<readonly Figures[]> {

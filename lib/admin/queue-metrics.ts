@@ -6,8 +6,7 @@ import type { QueueCounts } from '../recipes/queue/listed-item.js'
 import { Smallest } from './console/smallest.js'
 import { compareText } from './console/znode-report.js'
 import type { IsNamed } from './metrics-text.js'
-import type { QueueExtras } from './queue-extras.js'
-import type { QueueFigures } from './queue-tally.js'
+import type { QueueExtras, QueueFigures } from './queue-figures.js'
 import { inSlices } from './slices.js'
 
 /**

@@ -1,40 +1,42 @@
 /**
- * Tells which queue a znode belongs to. Programs may have znodes of their own in
- * folders with the same names, so the tests are stricter than those of the queue.
+ * Tells which queue a znode belongs to. Programs may have znodes of their own in folders with the
+ * same names, so the tests are stricter than those of the queue.
  */
-import { nameOf, parentOf } from '../core/protocol/path.js'
+import type { WholeState } from '../app/view/whole-state.js'
+import { joinPath, nameOf, parentOf } from '../core/protocol/path.js'
+import { parseZnodeName } from '../recipes/log/log-znodes.js'
 import {
   SCHEDULES,
   TIMERS,
   parseSchedule,
   parseTimer,
 } from '../recipes/queue/schedules/schedule-format.js'
-import {
-  COMPLETED,
-  PROGRESS,
-  parseCompletedName,
-} from '../recipes/old-queue/znodes/outcome-format.js'
-import { itemOf, parseItemName } from '../recipes/old-queue/znodes/queue-format.js'
+import { queueOfWorker } from '../recipes/queue/stored/worker-format.js'
 
-/** The name of a completed job starts with its id or a time in ms, unlike a version such as 1.2. */
-const ID_OR_TIME = /^(?:id=|\d{12})/
+export const LOG = 'log'
+const OWNER = /^owner-[\da-z-]+_[\da-z]+$/
+const SEGMENT = /^segment-[\da-z-]+_[\da-z]+$/
 
-/** @returns `undefined` unless the path is that of a completed job. */
-export function queueOfCompleted(path: string): string | undefined {
-  return queueAbove(
-    path,
-    COMPLETED,
-    (name) => ID_OR_TIME.test(name) && parseCompletedName(name) !== undefined,
+/** A znode in which a queue keeps its jobs (docs/internals/queue.md). */
+export interface QueuePart {
+  readonly queue: string
+  readonly role: 'batch' | 'checkpoint' | 'lock' | 'owner' | 'segment'
+}
+
+/** @returns `undefined` unless the znode shows that a queue exists. */
+export function queueOf(path: string, data: Uint8Array | undefined): string | undefined {
+  return (
+    logPartOf(path)?.queue ??
+    queueOfTimer(path) ??
+    queueOfWorker(path) ??
+    queueOfSchedule(path, data)
   )
 }
 
-/** @returns `undefined` unless the path is that of an attempt's progress. */
-export function queueOfProgress(path: string): string | undefined {
-  return queueAbove(
-    path,
-    PROGRESS,
-    (name) => name.includes('@') && parseItemName(itemOf(name)) !== undefined,
-  )
+export function queuePartOf(znodes: WholeState['znodes'], path: string): QueuePart | undefined {
+  if (!SEGMENT.test(nameOf(path))) return logPartOf(path)
+  const queue = parentOf(path)
+  return znodes.has(joinPath(queue, LOG)) ? { queue, role: 'segment' } : undefined
 }
 
 /** @returns `undefined` unless the path is that of a stored schedule's timer. */
@@ -45,6 +47,20 @@ export function queueOfTimer(path: string): string | undefined {
 /** Only its data tells a stored schedule from the record of a `schedule` in a namespace. */
 export function queueOfSchedule(path: string, data: Uint8Array | undefined): string | undefined {
   return queueAbove(path, SCHEDULES, () => parseSchedule(Buffer.from(data ?? [])) !== undefined)
+}
+
+/** @returns `undefined` unless the path is that of a completed job of an earlier release. */
+export function queueOfCompleted(path: string): string | undefined {
+  return queueAbove(path, 'completed', (name) => /^(?:id=[^,@]+,\d+|\d{12,})\.\d+$/.test(name))
+}
+
+function logPartOf(path: string): QueuePart | undefined {
+  const queue = queueAbove(path, LOG, () => true)
+  if (queue === undefined) return undefined
+  if (OWNER.test(nameOf(path))) return { queue, role: 'owner' }
+  const name = parseZnodeName(nameOf(path))
+  if (name?.kind !== 'queue') return undefined
+  return { queue, role: name.role === 'head' || name.role === 'part' ? 'checkpoint' : name.role }
 }
 
 function queueAbove(

@@ -4,6 +4,7 @@
 import { archiveReportOf } from '../app/archive/archive-report.js'
 import type { ArchiveReport } from '../app/archive/archive-report.js'
 import type { Status } from '../app/session/handle.js'
+import { Session } from '../app/session/session.js'
 import type { ReplicaHandle } from '../app/session/session.js'
 import { JSON_TYPE } from './answer.js'
 import type { Answer } from './answer.js'
@@ -23,7 +24,7 @@ export function replicaPages(
 ): Pages {
   const { replica } = from
   const directory = new Directory(replica)
-  const metrics = new Metrics(replica, directory)
+  const metrics = new Metrics(replica, directory, from instanceof Session ? from : undefined)
   const console = new Console(from, options, directory)
   const isInstance = replica.status().settled !== undefined
   return {

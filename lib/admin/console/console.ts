@@ -30,13 +30,14 @@ import {
   progressOf,
   resetLimit,
   unschedule,
+  writeDeadLetter,
   writeItem,
   writeQueue,
   writeSchedule,
 } from './recipe-writes.js'
 import { SEARCH_PARAMETERS, searchReport } from './search-report.js'
 import { SESSION_PARAMETERS, sessionsReport } from './session-report.js'
-import { writeDeadLetter, writeZnode } from './znode-writes.js'
+import { writeZnode } from './znode-writes.js'
 import { ZNODE_PARAMETERS, znodeReport } from './znode-report.js'
 
 export interface ConsoleOptions {

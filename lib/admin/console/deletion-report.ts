@@ -6,14 +6,16 @@
 import { createHash } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
 import type { Session } from '../../app/session/session.js'
-import { fetchByState } from '../../recipes/old-queue/index/item-scan.js'
-import { fetchDetails } from '../../recipes/old-queue/management/item-details.js'
-import { scanCompleted } from '../../recipes/old-queue/outcomes/completed-jobs.js'
+import { scan } from '../../recipes/queue/listing.js'
+import type { Found, ListedState } from '../../recipes/queue/listing.js'
+import type { OpenQueue } from '../../recipes/queue/stored/open-queue.js'
 import { errorLinesOf } from '../error-pattern.js'
 import type { ErrorLine } from '../error-pattern.js'
+import { changeTimeOf, localTableOf } from '../queue-figures.js'
 import { inSlices } from '../slices.js'
-import { errorOf, groupPredicate } from './error-groups.js'
+import { groupLetters } from './error-groups.js'
 import type { Query } from './query.js'
+import { forEachError, openQueue } from './queue-jobs.js'
 import { bodyOf } from './znode-writes.js'
 
 export const DELETION_PARAMETERS: readonly string[] = ['path', 'state', 'group', 'until']
@@ -31,7 +33,7 @@ export interface DeletionReport {
   readonly errors: readonly ErrorLine[]
   /**
    * The concatenated digests of all different errors, to be sent as the body of the deletion
-   * request. The zxid limit `until` is not enough: an item with another error can enter the chosen
+   * request. The time `until` is not enough: an item with another error can enter the chosen
    * state without being written, when its retry becomes due or its worker dies.
    */
   readonly digests: string
@@ -39,32 +41,38 @@ export interface DeletionReport {
 
 /** @throws TypeError (`BAD_ARGUMENTS`) for an invalid parameter. */
 export async function deletionReport(session: Session, query: Query): Promise<DeletionReport> {
-  const [path, group] = [query.required('path'), query.text('group')]
+  const queue = openQueue(session, query.required('path'))
   const state = query.choice('state', ['waiting', 'delayed', 'dead', 'completed'])
-  const until = query.integer('until', Infinity, 0, Number.MAX_SAFE_INTEGER)
-  if (state === 'completed') {
-    const jobs = await scanCompleted(session, path)
-    return { count: jobs.filter(({ czxid }) => czxid <= until).length, errors: [], digests: '' }
-  }
-  const isInGroup = await groupPredicate(session, path, group, until)
+  const jobs = await chosenJobs(queue, state, query)
   const counts = new Map<string, number>()
   const digests: string[] = []
-  let count = 0
-  await inSlices(await fetchByState(session, path, state), async (found) => {
-    const stat = session.existsSync(found.path)
-    if (stat === null || stat.mzxid > until) return
-    let error = state === 'dead' ? errorOf(session, found) : undefined
-    // Each failure increments the version of the item's znode, so an item with version 0 has no
-    // error.
-    if (state !== 'dead' && stat.version > 0)
-      error = (await fetchDetails(session, path, found))?.error
-    if (!isInGroup(error)) return
-    count += 1
-    if (typeof error !== 'string') return
+  await forEachError(queue, state === 'completed' ? [] : jobs, (_, error) => {
+    if (error === undefined) return
     if (!counts.has(error)) digests.push(digestOf(error))
     counts.set(error, (counts.get(error) ?? 0) + 1)
   })
-  return { count, errors: await errorLinesOf(counts, inSlices), digests: digests.join('') }
+  const errors = await errorLinesOf(counts, inSlices)
+  return { count: jobs.length, errors, digests: digests.join('') }
+}
+
+/**
+ * Resolves with the jobs that the parameters `until` and `group` select. Later dead letters are
+ * left out before the grouping, so that they cannot change the groups that an operator saw.
+ */
+export async function chosenJobs(
+  queue: OpenQueue,
+  state: ListedState,
+  query: Query,
+): Promise<Found[]> {
+  const [until, group] = [
+    query.integer('until', Infinity, 0, Number.MAX_SAFE_INTEGER),
+    query.text('group'),
+  ]
+  const jobs: Found[] = []
+  await inSlices(await scan(queue, await localTableOf(queue), state), (found) => {
+    if (changeTimeOf(found.job) <= until) jobs.push(found)
+  })
+  return group === undefined ? jobs : ((await groupLetters(queue, jobs)).groups.get(group) ?? [])
 }
 
 /**
@@ -73,12 +81,12 @@ export async function deletionReport(session: Session, query: Query): Promise<De
  */
 export async function shownErrorsOf(
   request: IncomingMessage,
-): Promise<(error: unknown) => boolean> {
+): Promise<(error: string | undefined) => boolean> {
   const text = Buffer.from(await bodyOf(request, 'the digests', DIGESTS_BYTES_MAX)).toString()
   const digests = new Set<string>()
   for (let at = 0; at < text.length; at += DIGEST_LENGTH)
     digests.add(text.slice(at, at + DIGEST_LENGTH))
-  return (error) => typeof error !== 'string' || digests.has(digestOf(error))
+  return (error) => error === undefined || digests.has(digestOf(error))
 }
 
 function digestOf(error: string): string {

@@ -6,14 +6,14 @@ import type { Session } from '../../app/session/session.js'
 import { wholeState } from '../../app/view/whole-state.js'
 import { nameOf } from '../../core/protocol/path.js'
 import { StateBudget } from '../../recipes/common/budgets.js'
-import { ITEM_PREFIX } from '../../recipes/old-queue/znodes/queue-format.js'
 import { parseZnodeName } from '../../recipes/log/log-znodes.js'
 import { inSlices } from '../slices.js'
+import { TreeQueues } from '../tree-queues.js'
 import { visibilityFor } from '../visibility.js'
 import { OWN_STATE_SHARE } from '../../recipes/store/key-capacity.js'
 import { READ_REFUSED, ignore } from '../../app/api/ignored-errors.js'
 import type { Query } from './query.js'
-import { QueueCheck, queuePausedBy } from './queue-health.js'
+import { healthOf } from './queue-health.js'
 import type { QueueHealth } from './queue-health.js'
 import { scheduleOf } from './recipe-details.js'
 import type { ScheduleReport } from './recipe-details.js'
@@ -23,6 +23,12 @@ import { pathMatcher } from './text-match.js'
 import { compareText } from './znode-report.js'
 
 const ROWS_MAX = 50
+const UNREADABLE = {
+  counts: { waiting: 0, running: 0, delayed: 0, dead: 0 },
+  isPaused: false,
+  lacksWorker: false,
+  retrying: 0,
+}
 /**
  * The `fullness` from which a store is reported as nearly full. It is low because `fullness` is
  * measured on a checkpoint (a snapshot of the store's keys), which is a little smaller than the
@@ -31,6 +37,7 @@ const ROWS_MAX = 50
 const NEARLY_FULL = 0.7
 
 export type Problem =
+  | 'unreadable'
   | 'dead'
   | 'retrying'
   | 'paused'
@@ -83,8 +90,9 @@ export async function overviewReport(session: Session, query: Query): Promise<Ov
   const fitsFilter = pathMatcher(query.text('filter') ?? '', 'any')
   // This call throws if the session has ended.
   session.existsSync('/')
-  const check = new QueueCheck(session)
-  const found = await scan(session, check)
+  const { znodes } = wholeState(session.replica)
+  const queues = new TreeQueues(znodes, () => session.clock.wall(), session)
+  const found = await scan(session, queues)
   const rowsOf = async <T>(
     paths: Iterable<string>,
     describe: (path: string) => Promise<Described<T>> | Described<T>,
@@ -112,8 +120,10 @@ export async function overviewReport(session: Session, query: Query): Promise<Ov
     return { total, rows: first.all() }
   }
   return {
-    queues: await rowsOf(found.queues, async (path) => {
-      const health = await check.healthOf(path)
+    queues: await rowsOf<QueueHealth>(found.queues, async (path) => {
+      const survey = await queues.survey(path)
+      if (survey === undefined) return [{ ...UNREADABLE, path }, 'unreadable']
+      const health = healthOf(session, survey)
       const { counts, isPaused, lacksWorker, retrying, overdue = 0 } = health
       return [
         health,
@@ -140,7 +150,7 @@ export async function overviewReport(session: Session, query: Query): Promise<Ov
   }
 }
 
-async function scan(session: Session, { tally }: QueueCheck): Promise<Scan> {
+async function scan(session: Session, queues: TreeQueues): Promise<Scan> {
   const { znodes } = wholeState(session.replica)
   const found: Scan = {
     queues: new Set(),
@@ -152,12 +162,8 @@ async function scan(session: Session, { tally }: QueueCheck): Promise<Scan> {
   await inSlices(znodes, ([path, znode]) => {
     if (!visibility.isListed(path)) return
     const name = nameOf(path)
-    tally.add(path, znode)
-    // Skips queue items, which are already counted: `recipeZnodeOf` would parse each of their names
-    // a second time.
-    if (name.startsWith(ITEM_PREFIX) && !path.includes('/schedules/')) return
-    const queue = /^\/queues\/[^/]+$/.test(path) ? path : queuePausedBy(znodes, path)
-    if (queue !== undefined) found.queues.add(queue)
+    queues.add(path, znode)
+    if (/^\/queues\/[^/]+$/.test(path)) found.queues.add(path)
     const recipe = recipeZnodeOf(path, znode)
     if (recipe === undefined) return
     if (recipe.kind === 'schedule') found.schedules.add(recipe.path)
@@ -171,7 +177,7 @@ async function scan(session: Session, { tally }: QueueCheck): Promise<Scan> {
       sizes.checkpoints.set(keys.position, (sizes.checkpoints.get(keys.position) ?? 0) + dataLength)
   })
   // The znode of a worker names its queue, and is not below that queue.
-  await inSlices(tally.all(), ({ path }) => {
+  await inSlices(queues.paths, (path) => {
     if (visibility.isListed(path)) found.queues.add(path)
   })
   return found

@@ -20,6 +20,7 @@ const SCRIPTS = [
   'plot',
   'queue',
   'queue-items',
+  'queue-parts',
   'queue-schedules',
   'recipe-cards',
   'recipes',

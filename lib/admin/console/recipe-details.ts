@@ -1,6 +1,6 @@
 /**
- * Reads the details that are specific to a kind of recipe, such as a schedule's last run or a
- * queue's dead letters, for recipe-report.ts and other reports. All reads use the session, so ACLs
+ * Reads the details that are specific to a kind of recipe, such as a schedule's last run or the
+ * keys of a store, for recipe-report.ts and other reports. All reads use the session, so ACLs
  * apply; what the session may not read is left out.
  */
 import { joinPath, nameOf } from '../../core/protocol/path.js'
@@ -12,28 +12,13 @@ import { ReplicaSource } from '../../recipes/log/replica-source.js'
 import { listLogZnodes } from '../../recipes/log/log-znodes.js'
 import type { LogKind } from '../../recipes/log/log-znodes.js'
 import { keptPath } from '../../recipes/topic/topic-messages.js'
-import { peekStat } from '../../recipes/common/reads.js'
 import { MESSAGES } from '../../recipes/common/znode-names.js'
-import {
-  failurePath,
-  failuresOf,
-  isSyntheticId,
-  parseDeadLetter,
-  parseFailure,
-  pathIn,
-  RETRIES,
-  markerPathsOf,
-  decodeMarker,
-} from '../../recipes/old-queue/znodes/queue-format.js'
-import type { ItemName, Markers } from '../../recipes/old-queue/znodes/queue-format.js'
 import { showTypedData } from '../shown-value.js'
 import type { Session } from '../../app/session/session.js'
 import { READ_REFUSED, ignore, ignoring } from '../../app/api/ignored-errors.js'
 import type { OwnerReport, Processes } from './processes.js'
-import type { Contender } from './recipe-znodes.js'
 
 const DATA_LENGTH_MAX = 200
-const ERROR_LENGTH_MAX = 2000
 /**
  * The keys of a larger store or rate limiter are not counted, because parsing them would block the
  * application's thread.
@@ -69,23 +54,6 @@ export interface ShardsReport {
     readonly session: number
     readonly shards: readonly number[]
   })[]
-}
-
-/**
- * The id and the key of a queue's item, if it has them. A long id or key is shown as `%h` followed
- * by its hash.
- */
-export interface IdAndKey {
-  readonly id?: string | undefined
-  readonly key?: string | undefined
-}
-
-export interface DeadLetterReport extends Payload, IdAndKey {
-  readonly znode: string
-  /** The time of the last attempt, in ms since 1970. */
-  readonly since: number
-  readonly error?: string | undefined
-  readonly attempts?: number | undefined
 }
 
 /** The permits that were taken in the interval which ends at `end`, in ms since 1970. */
@@ -193,49 +161,6 @@ export function shardsOf(session: Session, path: string, processes: Processes): 
   })
   const count = members[0] && numberOf(fieldsOf(session, members[0][0])['shards'])
   return { count, owners }
-}
-
-export function deadLetterOf(session: Session, { znode, ctime }: Contender): DeadLetterReport {
-  const child = failurePath(znode)
-  const { error, attempts } =
-    peekStat(session, child) === null ? parseFailure(znode, undefined) : fieldsOf(session, child)
-  return {
-    znode,
-    since: ctime,
-    error: errorTextOf(error),
-    attempts: numberOf(attempts),
-    ...idAndKeyOf(parseDeadLetter(znode)?.item ?? {}),
-    ...payloadOf(session, znode),
-  }
-}
-
-/**
- * Returns how often an item has failed, and its last error. `version` is that of the item's znode.
- */
-export function itemFailuresOf(
-  session: Session,
-  queue: string,
-  item: ItemName,
-  version: number,
-): { readonly failures: number; readonly error?: string | undefined } {
-  const [indexPath] = markerPathsOf(queue, item)
-  const metadata = version === 0 || indexPath === undefined ? {} : fieldsOf(session, indexPath)
-  const failures = failuresOf(item, version, metadata)
-  if (failures === 0) return { failures }
-  return {
-    failures,
-    error: errorTextOf(fieldsOf(session, pathIn(queue, RETRIES, item.name))['error']),
-  }
-}
-
-export function errorTextOf(error: unknown): string | undefined {
-  return typeof error === 'string' ? error.slice(0, ERROR_LENGTH_MAX) : undefined
-}
-
-export function idAndKeyOf({ idMarker, keyMarker }: Markers): IdAndKey {
-  const id =
-    idMarker === undefined || isSyntheticId(idMarker) ? undefined : decodeMarker(idMarker).text
-  return { id, key: keyMarker && decodeMarker(keyMarker).text }
 }
 
 export function rateOf(session: Session, path: string): RateReport | undefined {

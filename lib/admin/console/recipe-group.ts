@@ -1,7 +1,6 @@
 /**
  * Collects the contenders of one recipe during a scan of the tree, and splits them into holders and
- * waiters. A contender is a znode that holds or waits for a lock, a permit or leadership. For a
- * queue, the items that run or await a retry count as holders, and the other items as waiters.
+ * waiters. A contender is a znode that holds or waits for a lock, a permit or leadership.
  */
 import type { WholeState } from '../../app/view/whole-state.js'
 import { Smallest } from './smallest.js'
@@ -29,12 +28,7 @@ export class RecipeGroup {
   readonly path: string
   readonly #shown: number
   readonly #first: Smallest<Contender>
-  /** The locks of a queue's items, and the items that await a retry. Other recipes have none. */
-  readonly #locks: Smallest<Contender>
-  readonly #dead: Smallest<Contender>
-  #deadCount = 0
   #count = 0
-  #lockCount = 0
   /** For a read-write lock: the sequence numbers of its readers, and that of the first writer. */
   readonly #readers: number[] = []
   #writer = Infinity
@@ -45,31 +39,9 @@ export class RecipeGroup {
     this.path = path
     this.#shown = shown
     this.#first = new Smallest(CONTENDERS_KEPT, inOrder)
-    this.#locks = new Smallest(CONTENDERS_KEPT, inOrder)
-    this.#dead = new Smallest(shown, inOrder)
   }
 
-  /** The number of a queue's dead letters, and the newest of them. */
-  get dead(): { readonly count: number; readonly newest: readonly Contender[] } {
-    return { count: this.#deadCount, newest: this.#dead.all() }
-  }
-
-  /**
-   * @param isRetrying True for a queue item that awaits a retry and has no lock. The item itself is
-   *   then listed as a holder.
-   */
-  add(contender: Contender, isRetrying: boolean): void {
-    if (contender.role === 'dead') {
-      this.#deadCount += 1
-      this.#dead.add(contender)
-      return
-    }
-    if (this.kind === 'queue' && (contender.role !== 'item' || isRetrying)) {
-      if (isRetrying) this.#count += 1
-      this.#lockCount += 1
-      this.#locks.add(contender)
-      return
-    }
+  add(contender: Contender): void {
     this.#count += 1
     this.#first.add(contender)
     if (contender.role === 'reader') this.#readers.push(contender.sequence)
@@ -83,7 +55,6 @@ export class RecipeGroup {
   contention(znodes: WholeState['znodes'], data: string, round: readonly string[]): Contention {
     const exists = ({ znode, czxid }: Contender): boolean => znodes.get(znode)?.czxid === czxid
     const all = this.#first.all().filter(exists)
-    if (this.kind === 'queue') return this.#queue(all, this.#locks.all().filter(exists))
     if (this.kind === 'doubleBarrier') {
       const inside = new Set(round)
       const holders = all.filter(({ name }) => inside.has(name))
@@ -105,22 +76,6 @@ export class RecipeGroup {
     return Math.max(1, this.#readers.filter((sequence) => sequence < this.#writer).length)
   }
 
-  /**
-   * Reports a queue's item locks as holders, and its unlocked items as waiters. `items` also has
-   * the locked items.
-   */
-  #queue(items: readonly Contender[], locks: readonly Contender[]): Contention {
-    const locked = new Set(locks.map(({ name }) => name))
-    const waiting = Math.max(0, this.#count - this.#lockCount)
-    const free = items.filter(({ name }) => !locked.has(name))
-    return {
-      holders: locks.slice(0, this.#shown),
-      holding: this.#lockCount,
-      waiters: free.slice(0, this.#shown),
-      waiting,
-    }
-  }
-
   #truncated(
     holders: readonly Contender[],
     waiters: readonly Contender[],
@@ -136,5 +91,5 @@ export class RecipeGroup {
 }
 
 function inOrder(left: Contender, right: Contender): number {
-  return left.priority - right.priority || left.sequence - right.sequence
+  return left.sequence - right.sequence
 }

@@ -5,34 +5,21 @@
  * into holders and waiters, and recipe-details.ts reads the rest.
  */
 import { codeOf } from '../../core/base/kind.js'
-import { itemPath, parseItemName } from '../../recipes/old-queue/znodes/queue-format.js'
 import type { QueueCounts } from '../../recipes/queue/listed-item.js'
 import type { Session } from '../../app/session/session.js'
 import type { Visibility } from '../../app/view/visibility.js'
 import { wholeState } from '../../app/view/whole-state.js'
 import type { WholeState } from '../../app/view/whole-state.js'
-import type { QueueExtras } from '../queue-extras.js'
-import { QueueTally } from '../queue-tally.js'
+import type { QueueExtras, Survey } from '../queue-figures.js'
 import { inSlices } from '../slices.js'
+import { TreeQueues } from '../tree-queues.js'
 import { visibilityFor } from '../visibility.js'
 import { READ_REFUSED, ignore } from '../../app/api/ignored-errors.js'
 import { Smallest } from './smallest.js'
 import type { OwnerReport, Processes } from './processes.js'
 import type { Query } from './query.js'
-import {
-  deadLetterOf,
-  idAndKeyOf,
-  itemFailuresOf,
-  keysOf,
-  payloadOf,
-  rateOf,
-  scheduleOf,
-  shardsOf,
-  topicOf,
-} from './recipe-details.js'
+import { keysOf, payloadOf, rateOf, scheduleOf, shardsOf, topicOf } from './recipe-details.js'
 import type {
-  DeadLetterReport,
-  IdAndKey,
   KeysReport,
   Payload,
   RateReport,
@@ -46,7 +33,6 @@ import { recipeZnodeOf, kazooLockZnodes } from './recipe-znodes.js'
 import type { Contender, RecipeKind, RecipeZnode } from './recipe-znodes.js'
 import { pathMatcher } from './text-match.js'
 import { compareText } from './znode-report.js'
-import { RetryTimes } from '../../recipes/old-queue/znodes/backoff.js'
 
 export const RECIPE_PARAMETERS: readonly string[] = [
   'path',
@@ -66,25 +52,15 @@ const CONTENDERS_IN_LIST = 10
  */
 const CONTENDERS_MAX = 1000
 
-/**
- * A holder, a waiter or a queue item. Holders and items include a preview of their znode's data; an
- * item's lock shows the item's data.
- */
-export interface ContenderReport extends OwnerReport, Payload, IdAndKey {
+/** A holder or a waiter. A holder includes a preview of its znode's data. */
+export interface ContenderReport extends OwnerReport, Payload {
   readonly znode: string
   readonly role?: Contender['role']
-  /** The owner's session. Missing for an item of a queue, which has no owner. */
-  readonly session?: number
+  readonly session: number
   /** The fencing token. */
   readonly token: number
   /** The time at which the znode was created, in ms since 1970. */
   readonly since: number
-  /** For an item and its holder: the path of the item, and how often its processing has failed. */
-  readonly item?: string
-  readonly failures?: number
-  readonly error?: string | undefined
-  /** When a delayed item can be taken, in ms since 1970. */
-  readonly dueAt?: number
 }
 
 export interface RecipeReport extends QueueExtras {
@@ -99,14 +75,13 @@ export interface RecipeReport extends QueueExtras {
   readonly waiters: readonly ContenderReport[]
   /**
    * For a queue: the result of its `counts()`. `holding` counts the items that run or await a
-   * retry, and `waiting` the others.
+   * retry, and `waiting` the others. `/api/queue` lists them.
    */
   readonly counts?: QueueCounts
   /** For a queue: the time since its oldest item became due. Missing if no item is due. */
   readonly oldestAgeMs?: number | undefined
-  /** For a queue: the number of its dead letters, and the newest of them. */
+  /** For a queue: the number of its dead letters, if it has any. */
   readonly dead?: number
-  readonly deadLetters?: readonly DeadLetterReport[]
   readonly schedule?: ScheduleReport | undefined
   readonly shards?: ShardsReport
   readonly topic?: TopicReport | undefined
@@ -125,6 +100,7 @@ interface Found {
   readonly contention: Contention
   readonly data: string
   readonly schedule: ScheduleReport | undefined
+  readonly queue: Survey | undefined
 }
 
 /**
@@ -145,7 +121,7 @@ export async function recipesReport(
   // This call throws if the session has ended.
   session.existsSync('/')
   const state = wholeState(session.replica)
-  const queues = new QueueTally(state.znodes, session.clock.wall())
+  const queues = new TreeQueues(state.znodes, () => session.clock.wall(), session)
   const shown = path === undefined ? CONTENDERS_IN_LIST : CONTENDERS_MAX
   const visibility = visibilityFor(session)
   const groups = await groupsOf(state, visibility, queues, shown, {
@@ -154,24 +130,34 @@ export async function recipesReport(
   })
   const found = new Smallest<Found>(limit, mostWaitersFirst)
   let total = 0
-  await inSlices(groups, async (group) => {
-    // An empty queue that has a worker has no znode.
-    const isEmptyQueue = group.kind === 'queue' && !state.znodes.has(group.path)
-    const data = isEmptyQueue ? '' : dataOf(session, group.path)
-    if (data === undefined) return
-    const round = group.kind === 'doubleBarrier' ? roundOf(session, group.path) : []
-    const contention = group.contention(state.znodes, data, round)
-    const schedule = group.kind === 'schedule' ? await scheduleOf(session, group.path) : undefined
-    const one = { group, contention, data, schedule }
-    if (!isShown(session, one, withAll)) return
-    if (contendedOnly && contention.waiting === 0) return
-    total += 1
-    found.add(one)
-  })
+  await inSlices(
+    groups,
+    async (group) => {
+      // An empty queue that has a worker has no znode.
+      const isEmptyQueue = group.kind === 'queue' && !state.znodes.has(group.path)
+      const data = isEmptyQueue ? '' : dataOf(session, group.path)
+      if (data === undefined) return
+      const round = group.kind === 'doubleBarrier' ? roundOf(session, group.path) : []
+      const queue = group.kind === 'queue' ? await queues.survey(group.path) : undefined
+      const contention = queue ? contentionIn(queue) : group.contention(state.znodes, data, round)
+      const schedule = group.kind === 'schedule' ? await scheduleOf(session, group.path) : undefined
+      const one = { group, contention, data, schedule, queue }
+      if (!isShown(session, one, withAll)) return
+      if (contendedOnly && contention.waiting === 0) return
+      total += 1
+      found.add(one)
+    },
+    1,
+  )
   return {
     total,
-    recipes: found.all().map((one) => reportOf(session, visibility, processes, queues, one)),
+    recipes: found.all().map((one) => reportOf(session, visibility, processes, one)),
   }
+}
+
+function contentionIn({ figures: { counts }, retrying }: Survey): Contention {
+  const [holding, waiting] = [counts.running + retrying, counts.waiting + counts.delayed - retrying]
+  return { holding, waiting, holders: [], waiters: [] }
 }
 
 /**
@@ -180,12 +166,12 @@ export async function recipesReport(
  */
 function isShown(
   session: Session,
-  { group, contention, schedule }: Found,
+  { group, contention, schedule, queue }: Found,
   withAll: boolean,
 ): boolean {
-  const { kind, path, dead } = group
+  const { kind, path } = group
   const { holding, waiting } = contention
-  if (holding + waiting + dead.count > 0) return withAll || kind !== 'group'
+  if (holding + waiting + (queue?.figures.counts.dead ?? 0) > 0) return withAll || kind !== 'group'
   if (!withAll) return false
   if (kind === 'topic') return topicOf(session, path) !== undefined
   if (kind === 'schedule') return schedule !== undefined
@@ -200,16 +186,16 @@ function isShown(
 async function groupsOf(
   { znodes }: WholeState,
   visibility: Visibility,
-  queues: QueueTally,
+  queues: TreeQueues,
   shown: number,
   wanted: { readonly isWanted: (path: string) => boolean; readonly kind: string | undefined },
 ): Promise<Iterable<RecipeGroup>> {
   const groups = new Map<string, RecipeGroup>()
-  const add = (match: RecipeZnode, isRetrying = false): void => {
+  const add = (match: RecipeZnode): void => {
     const key = `${match.kind} ${match.path}`
     const group = groups.get(key) ?? new RecipeGroup(match, shown)
     groups.set(key, group)
-    if (match.contender !== undefined) group.add(match.contender, isRetrying)
+    if (match.contender !== undefined) group.add(match.contender)
   }
   const kazooLocks: RecipeZnode[] = []
   await inSlices(znodes, ([path, znode]) => {
@@ -219,12 +205,7 @@ async function groupsOf(
     if (!visibility.isListed(path) || !visibility.isListed(match.path)) return
     if (match.kind === 'queue') queues.add(path, znode)
     if (match.isKazooLock === true) kazooLocks.push(match)
-    else
-      add(
-        match,
-        match.contender?.role === 'item' &&
-          queues.isRetrying(match.path, match.contender.name, znode),
-      )
+    else add(match)
   })
   await inSlices(kazooLocks, (lock) => {
     const exists = (kind: RecipeKind): boolean => groups.has(`${kind} ${lock.path}`)
@@ -268,23 +249,16 @@ function reportOf(
   session: Session,
   visibility: Visibility,
   processes: Processes,
-  queues: QueueTally,
-  { group, contention, data, schedule }: Found,
+  { group, contention, data, schedule, queue }: Found,
 ): RecipeReport {
-  const { kind, path, dead } = group
+  const { kind, path } = group
+  const dead = queue?.figures.counts.dead ?? 0
   const { holding, waiting, holders, waiters } = contention
   // A contender that the session may list but not read is only counted.
   const isReadable = ({ znode }: Contender): boolean => visibility.isReadable(znode)
   const toReport = (contender: Contender, isHolder: boolean): ContenderReport => ({
     ...contenderReport(processes, contender),
-    ...(kind === 'queue'
-      ? itemReport(
-          session,
-          path,
-          contender,
-          contender.role === 'item' ? queues.retryTimesOf(path) : new RetryTimes(),
-        )
-      : isHolder && payloadOf(session, contender.znode)),
+    ...(isHolder && payloadOf(session, contender.znode)),
   })
   return {
     kind,
@@ -294,11 +268,8 @@ function reportOf(
     waiting,
     holders: holders.filter(isReadable).map((one) => toReport(one, true)),
     waiters: waiters.filter(isReadable).map((one) => toReport(one, false)),
-    ...(kind === 'queue' && queues.of(path)),
-    ...(dead.count > 0 && {
-      dead: dead.count,
-      deadLetters: dead.newest.filter(isReadable).map((one) => deadLetterOf(session, one)),
-    }),
+    ...queue?.figures,
+    ...(dead > 0 && { dead }),
     ...(kind === 'schedule' && { schedule }),
     ...(kind === 'topic' && { topic: topicOf(session, path) }),
     ...(kind === 'shards' && { shards: shardsOf(session, path, processes) }),
@@ -311,35 +282,13 @@ function reportOf(
 }
 
 function contenderReport(processes: Processes, contender: Contender): ContenderReport {
-  const { znode, role, session, czxid, token = czxid, ctime: since } = contender
+  const { znode, role, session, czxid: token, ctime: since } = contender
   return {
     znode,
     ...(role === undefined ? {} : { role }),
-    ...(session === 0 ? {} : { session }),
+    session,
     ...processes.ofSession(session),
     token,
     since,
-  }
-}
-
-/** Describes an item of a queue, or the item that a lock of the same name stands for. */
-function itemReport(
-  session: Session,
-  queue: string,
-  { name, ctime }: Contender,
-  times: RetryTimes,
-): Omit<ContenderReport, 'znode' | 'token' | 'since'> {
-  const parsed = parseItemName(name)
-  if (parsed === undefined) return {}
-  const item = itemPath(queue, parsed)
-  const payload = payloadOf(session, item)
-  const stat = payload.bytes === undefined ? null : session.existsSync(item)
-  const dueAt = times.dueAtOf(parsed, stat ?? { czxid: 0, ctime, mtime: ctime, version: 0 })
-  return {
-    item,
-    ...idAndKeyOf(parsed),
-    ...payload,
-    ...itemFailuresOf(session, queue, parsed, stat?.version ?? 0),
-    ...(dueAt !== undefined && { dueAt }),
   }
 }

@@ -5,23 +5,23 @@
 import type { IncomingMessage } from 'node:http'
 import { badArguments } from '../../app/api/arguments.js'
 import type { Session } from '../../app/session/session.js'
-import { nameOf, parentOf } from '../../core/protocol/path.js'
+import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { perPath } from '../../recipes/common/per-path.js'
 import { removeSchedule, requestRun } from '../../recipes/jobs/schedule-state.js'
-import type { BulkOptions } from '../../recipes/queue/bulk-changes.js'
-import { cancelItem, endDelay } from '../../recipes/old-queue/management/item-changes.js'
-import type { ListedItem } from '../../recipes/queue/listed-item.js'
-import { cancelEvenIfRunning } from '../../recipes/old-queue/outcomes/cancellation.js'
-import type { CompletedItem } from '../../recipes/queue/listed-item.js'
-import { itemPath, parseItemName } from '../../recipes/old-queue/znodes/queue-format.js'
+import { changeEach } from '../../recipes/queue/bulk-changes.js'
+import { changeLetter } from '../../recipes/queue/dead-letter.js'
+import type { Found } from '../../recipes/queue/listing.js'
 import { Queue } from '../../recipes/queue/queue.js'
+import type { OpenQueue } from '../../recipes/queue/stored/open-queue.js'
+import type { Command } from '../../recipes/queue/table/commands.js'
+import { freeIfOrphan } from '../../recipes/queue/working/owners.js'
 import { json } from '../answer.js'
 import type { Answer } from '../answer.js'
-import { queueOfCompleted } from '../queue-paths.js'
-import { shownErrorsOf } from './deletion-report.js'
-import { groupPredicate } from './error-groups.js'
+import { localTableOf } from '../queue-figures.js'
+import { chosenJobs, shownErrorsOf } from './deletion-report.js'
 import { limitKeyOf, limiterAt } from './key-report.js'
 import { Query } from './query.js'
+import { forEachError, openQueue } from './queue-jobs.js'
 import { WAIT_MS, withWriteTimeout } from './znode-writes.js'
 
 export interface BulkReport {
@@ -51,70 +51,92 @@ export function progressOf(session: Session, query: Query): Progress {
 
 /**
  * Pauses or resumes a queue, retries its dead letters, or deletes its items in one state. Three
- * parameters can restrict the last two actions to what the operator saw: `until` (a zxid), `group`
+ * parameters can restrict the last two actions to what the operator saw: `until` (a time), `group`
  * (error-groups.ts) and `shown` (deletion-report.ts).
  */
 export async function writeQueue(session: Session, request: IncomingMessage): Promise<Answer> {
   const query = new Query(request.url ?? '', ['path', 'action', 'state', 'group', 'until', 'shown'])
   const path = query.required('path')
-  const queue = new Queue(session, path)
   const action = query.choice('action', ['pause', 'resume', 'retryAll', 'clear'])
   if (action === 'pause' || action === 'resume') {
-    await withWriteTimeout((signal) => queue[action]({ signal }))
+    await withWriteTimeout((signal) => new Queue(session, path)[action]({ signal }))
     return json({ path })
   }
   const state =
     action === 'clear'
       ? query.choice('state', ['waiting', 'delayed', 'dead', 'completed'])
       : query.choice('state', ['dead'], 'dead')
-  const group = query.text('group')
-  const until = query.integer('until', Infinity, 0, Number.MAX_SAFE_INTEGER)
-  const isShown = query.integer('shown', 0, 0, 1) === 1 ? await shownErrorsOf(request) : () => true
-  const isInGroup = await groupPredicate(session, path, group, until)
-  const progress = new Progress()
-  const options: BulkOptions<Buffer, ListedItem | CompletedItem> = {
-    timeout: WAIT_MS,
-    filter: (item) =>
-      (session.existsSync(item.path)?.mzxid ?? 0) <= until &&
-      isInGroup(item.error) &&
-      (item.state === 'completed' || isShown(item.error)),
-    onProgress: (done, total) => void Object.assign(progress, { done, total }),
+  const isShown = query.integer('shown', 0, 0, 1) === 1 ? await shownErrorsOf(request) : undefined
+  const queue = openQueue(session, path)
+  // A script may act right after a write through another process.
+  await withWriteTimeout((signal) => queue.read(() => undefined, { signal }))
+  let jobs = await chosenJobs(queue, state, query)
+  if (isShown !== undefined && state !== 'completed') {
+    const shown: Found[] = []
+    await forEachError(queue, jobs, (found, error) => isShown(error) && shown.push(found))
+    jobs = shown
   }
+  const stored = state === 'delayed' ? 'waiting' : state
+  const commandOf = ({ job: { number }, version }: Found): Command =>
+    action === 'clear' ? ['remove', number, version, stored] : ['retry', number, version]
+  const progress = new Progress()
+  const onProgress = (done: number, total: number): void =>
+    void Object.assign(progress, { done, total })
   const forget = perPath(session, Progress).set(path, progress)
-  const changing =
-    action === 'clear' ? queue.withResults().clear(state, options) : queue.retryAll(options)
+  const changing = changeEach(queue, jobs, { timeout: WAIT_MS, onProgress }, commandOf)
   return json({ path, count: await changing.finally(forget) } satisfies BulkReport)
 }
 
 /**
- * POST makes a delayed item due now, and DELETE removes an item. Neither changes an item that was
- * written after the zxid `until`, as it is when it fails again. The item is identified by its path,
- * so it needs no id. DELETE also takes a completed job, and with `running=1` a running one.
+ * POST makes a delayed item due now, and DELETE removes an item. DELETE also takes a completed job,
+ * and with `running=1` a running one. Neither changes an item that has another version, as it has
+ * after a failure.
  */
 export async function writeItem(
   session: Session,
   { method, url = '' }: IncomingMessage,
 ): Promise<Answer> {
-  const query = new Query(url, ['path', 'until', 'running'])
-  const cancel = query.integer('running', 0, 0, 1) === 1 ? cancelEvenIfRunning : cancelItem
+  const query = new Query(url, ['path', 'version', 'running'])
+  const evenIfRunning = query.integer('running', 0, 0, 1) === 1
+  const { path, queue, target } = listedJobOf(session, query, `a queue's item`)
+  const job = (await localTableOf(queue)).jobs.get(target[0])
+  if (job === undefined || job.run?.isCancelled)
+    throw new ZooKeeperError('NO_NODE', `the item ${path} is gone`, { path })
+  let command: Command = ['cancel', target, evenIfRunning]
+  if (method === 'POST') command = ['runNow', target]
+  else if (job.state === 'completed') command = ['remove', ...target, 'completed']
+  else if (job.version === target[1]) freeIfOrphan(queue, job)
+  const result = await withWriteTimeout(
+    (signal) => queue.writes.submit(command, undefined, { signal }).result,
+  )
+  return json({ path, isChanged: result === true } satisfies ChangeReport)
+}
+
+/** POST puts a dead letter back into its queue, and DELETE drops it. */
+export async function writeDeadLetter(
+  session: Session,
+  { method, url = '' }: IncomingMessage,
+): Promise<Answer> {
+  const query = new Query(url, ['path', 'version'])
+  const { path, queue, target } = listedJobOf(session, query, 'a dead letter')
+  // A write would create the znodes of a queue that has none.
+  if (!(await localTableOf(queue)).jobs.has(target[0]))
+    throw new ZooKeeperError('NO_NODE', `the dead letter ${path} is gone`, { path })
+  await withWriteTimeout(() => changeLetter(queue, target, method === 'POST' ? 'retry' : 'remove'))
+  return json({ path })
+}
+
+/** The numbers start again in an empty queue, so only the version tells a job from a later one. */
+function listedJobOf(
+  session: Session,
+  query: Query,
+  noun: string,
+): { path: string; queue: OpenQueue; target: readonly [number: number, version: string] } {
   const path = query.required('path')
-  const until = query.integer('until', Infinity, 0, Number.MAX_SAFE_INTEGER)
-  // This call throws if the path is invalid, or if the item is gone.
-  const { stat } = session.getDataSync(path)
-  if (method === 'DELETE' && queueOfCompleted(path) !== undefined) {
-    await withWriteTimeout((signal) => session.delete(path, stat.version, { signal }))
-    return json({ path, isChanged: true } satisfies ChangeReport)
-  }
-  const item = parseItemName(nameOf(path))
-  const queue = parentOf(parentOf(path))
-  if (item === undefined || itemPath(queue, item) !== path)
-    throw badArguments(`${JSON.stringify(path)} is not the path of a queue's item`)
-  if (stat.mzxid > until) return json({ path, isChanged: false } satisfies ChangeReport)
-  const change = method === 'POST' ? endDelay : cancel
-  return json({
-    path,
-    isChanged: await withWriteTimeout((signal) => change({ session, queue, signal }, item)),
-  } satisfies ChangeReport)
+  const [, queue, number] = /^(\/.*)#(\d+)$/s.exec(path) ?? []
+  if (queue === undefined) throw badArguments(`${JSON.stringify(path)} is not the path of ${noun}`)
+  const target = [Number(number), query.required('version')] as const
+  return { path, queue: openQueue(session, queue), target }
 }
 
 export async function resetLimit(session: Session, { url = '' }: IncomingMessage): Promise<Answer> {

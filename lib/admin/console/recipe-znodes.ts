@@ -9,19 +9,8 @@ import { parseContender } from '../../recipes/common/contenders.js'
 import { parseZnodeName } from '../../recipes/log/log-znodes.js'
 import { PERMIT_LOGS } from '../../recipes/limits/permit-znodes.js'
 import { KAZOO_LABEL, LABEL, MESSAGES } from '../../recipes/common/znode-names.js'
-import {
-  ITEM_PREFIX,
-  LOCKS,
-  folderOf,
-  isKeepAliveOrRegistration,
-  parseDeadLetter,
-  parseItemName,
-} from '../../recipes/old-queue/znodes/queue-format.js'
-import type { ItemName } from '../../recipes/old-queue/znodes/queue-format.js'
 import type { ZnodeEntry } from '../../app/view/whole-state.js'
-import { CANCELLED } from '../../recipes/old-queue/znodes/outcome-format.js'
-import { queueOfCompleted, queueOfProgress, queueOfSchedule, queueOfTimer } from '../queue-paths.js'
-import { queueOfWorker } from '../../recipes/queue/stored/worker-format.js'
+import { queueOf } from '../queue-paths.js'
 import { ignore } from '../../app/api/ignored-errors.js'
 
 export type RecipeKind =
@@ -40,18 +29,14 @@ export type RecipeKind =
   | 'topic'
   | 'store'
 
-/** One znode of a recipe. It is a holder, a waiting contender, or an item of a queue. */
+/** One znode of a recipe. It is a holder or a waiting contender. */
 export interface Contender {
   readonly znode: string
   readonly name: string
-  /** The priority of an item. Lower numbers come first. */
-  readonly priority: number
   readonly sequence: number
-  readonly role: 'reader' | 'writer' | 'item' | 'dead' | undefined
+  readonly role: 'reader' | 'writer' | undefined
   readonly session: number
   readonly czxid: number
-  /** The fencing token, if it is not the czxid. */
-  readonly token?: number | undefined
   readonly ctime: number
 }
 
@@ -75,9 +60,6 @@ export interface RecipeZnode {
  * client and a temporary barrier each add a number.
  */
 const MEMBER_OF_BARRIER = new RegExp(`^(?:\\d+-){1,3}${LABEL.member}$`)
-
-/** Delayed items are listed behind all others, in the order in which they are due. */
-const DELAYED_PRIORITY = 10_000
 
 /**
  * These recipes have fixed paths, which may be below a namespace. The first group is the recipe's
@@ -116,13 +98,8 @@ export function givenNameOf(path: string): string | undefined {
 
 /** @returns `undefined` if the znode does not belong to a recipe that this file knows. */
 export function recipeZnodeOf(path: string, znode: ZnodeEntry): RecipeZnode | undefined {
-  const ownQueue =
-    queueOfCompleted(path) ??
-    queueOfProgress(path) ??
-    queueOfTimer(path) ??
-    queueOfWorker(path) ??
-    queueOfSchedule(path, znode.data)
-  if (ownQueue !== undefined) return { kind: 'queue', path: ownQueue }
+  const queue = queueOf(path, znode.data)
+  if (queue !== undefined) return { kind: 'queue', path: queue }
   // A client's receipts (lib/client/session/receipts.ts) look like simple locks.
   if (znode.owner !== 0 && path.includes('/vivarium-receipt-')) return undefined
   const slash = path.lastIndexOf('/')
@@ -131,24 +108,14 @@ export function recipeZnodeOf(path: string, znode: ZnodeEntry): RecipeZnode | un
     if (kind !== undefined)
       return { kind: kind === 'store' ? kind : 'rateLimiter', path: path.slice(0, slash) || '/' }
   }
-  // Only ephemerals, queue items and dead letters can be contenders. This quick test excludes most
-  // znodes.
-  if (znode.owner === 0 && !path.startsWith(ITEM_PREFIX, slash + 1)) return persistentZnodeOf(path)
+  // Only ephemerals can be contenders. This quick test excludes most znodes.
+  if (znode.owner === 0) return persistentZnodeOf(path)
   const name = path.slice(slash + 1)
   const parent = slash === 0 ? '/' : path.slice(0, slash)
   const { owner: session, czxid, ctime } = znode
-  const common = { znode: path, name, session, czxid, ctime, role: undefined, priority: 0 }
-  const queue = parseDeadLetter(path)?.queue
-  if (queue !== undefined) {
-    // The newest dead letter comes first.
-    return { kind: 'queue', path: queue, contender: { ...common, role: 'dead', sequence: -czxid } }
-  }
-  const item = parseItemName(name)
-  if (item !== undefined) return itemOf(parent, item, common, znode)
-  if (session === 0) return persistentZnodeOf(path)
-  if (isKeepAliveOrRegistration(path)) return undefined
   const numbered = parseContender(parent, name)
-  const contender = { ...common, sequence: numbered?.sequence ?? czxid }
+  const sequence = numbered?.sequence ?? czxid
+  const contender = { znode: path, name, session, czxid, ctime, role: undefined, sequence }
   return (
     fixedPathZnodeOf(contender) ??
     (numbered === undefined
@@ -214,36 +181,6 @@ function sequentialZnodeOf(
   if (label.endsWith(KAZOO_LABEL.lock)) return { kind: 'lock', path, contender, isKazooLock: true }
   const [, kind = 'group', role] = KINDS.find(([end]) => label.endsWith(end)) ?? []
   return { kind, path, contender: { ...contender, role } }
-}
-
-/**
- * Recognizes an item of a queue, or its lock. An item in progress has a lock of the same name under
- * `LOCKS`.
- */
-function itemOf(
-  parent: string,
-  item: ItemName,
-  found: Omit<Contender, 'sequence'>,
-  znode: ZnodeEntry,
-): RecipeZnode | undefined {
-  const isLock = found.session !== 0
-  const end = `/${isLock ? LOCKS : folderOf(item)}`
-  if (!parent.endsWith(end)) return undefined
-  const path = parent.slice(0, -end.length) || '/'
-  const lockText = isLock ? Buffer.from(znode.data ?? []).toString() : ''
-  // The lock of a cancelled job stays until its function ends, but its item is gone.
-  if (lockText === CANCELLED) return { kind: 'queue', path }
-  // The locks of a batch share a czxid, so the leader writes a token before the data of each.
-  const token = Number.parseInt(lockText, 10) || undefined
-  const order =
-    item.delayMs === 0
-      ? { priority: item.priority, sequence: item.sequence ?? found.czxid }
-      : { priority: DELAYED_PRIORITY, sequence: found.ctime + item.delayMs }
-  return {
-    kind: 'queue',
-    path,
-    contender: { ...found, ...order, token, role: isLock ? undefined : 'item' },
-  }
 }
 
 /**

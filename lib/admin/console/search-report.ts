@@ -1,16 +1,22 @@
 /**
  * `/api/search`: a case-insensitive search in the paths and the data of all znodes that the session
- * may read.
+ * may read, and in the jobs of its queues.
  */
 import { badArguments } from '../../app/api/arguments.js'
+import { READ_REFUSED, ignoring } from '../../app/api/ignored-errors.js'
 import type { Session } from '../../app/session/session.js'
 import { wholeState } from '../../app/view/whole-state.js'
-import { parseObject } from '../../recipes/old-queue/znodes/queue-format.js'
-import type { Failure } from '../../recipes/old-queue/znodes/queue-format.js'
+import { parseNote } from '../../recipes/queue/stored/notes.js'
+import type { OpenQueue } from '../../recipes/queue/stored/open-queue.js'
+import type { Job } from '../../recipes/queue/table/job.js'
+import { labelOf } from '../../recipes/queue/working/attempt.js'
 import { fitsPattern } from '../error-pattern.js'
+import { localTableOf } from '../queue-figures.js'
+import { queuePartOf } from '../queue-paths.js'
 import { unescaped } from '../shown-text.js'
 import { visibilityFor } from '../visibility.js'
 import type { Query } from './query.js'
+import { inPages, openQueue } from './queue-jobs.js'
 import { inSlices } from '../slices.js'
 import { Smallest } from './smallest.js'
 import { dataPattern, pathMatcher } from './text-match.js'
@@ -22,13 +28,15 @@ const MATCHES_DEFAULT = 100
 const MATCHES_MAX = 1000
 /** Enough for the longest id with its escapes, and for the longest error. */
 const TEXT_LENGTH_MAX = 10_000
-/** The znodes that hold the error of a dead letter, or of an item that awaits its retry. */
-const ERROR_PATH = /\/dead\/[^/]+\/failure$|\/retries\/item-[^/@]+$/
 /** An excerpt has this many characters before and after the text that was found. */
 const CONTEXT_LENGTH = 60
 
+const decoder = new TextDecoder()
+
 export interface Match {
+  /** The path of a znode, or that of a queue with `#` and the number of a job. */
   readonly path: string
+  readonly job?: { readonly queue: string; readonly number: number }
   /**
    * The first match in the data, with the text before and after it. Missing if only the path
    * matches.
@@ -54,33 +62,66 @@ export async function searchReport(session: Session, query: Query): Promise<Sear
   // This call throws if the session has ended.
   session.existsSync('/')
   const first = new Smallest<Match>(limit, (left, right) => compareText(left.path, right.path))
-  const decoder = new TextDecoder()
   const visibility = visibilityFor(session)
+  const { znodes } = wholeState(session.replica)
+  const queues = new Set<string>()
   let total = 0
+  const add = (match: Match): void => {
+    total += 1
+    first.add(match)
+  }
   // A znode may hold a megabyte, so the elapsed time is checked after every four znodes.
   await inSlices(
-    wholeState(session.replica).znodes,
+    znodes,
     ([path, { data }]) => {
-      let excerpt = data && data.length > 0 ? excerptOf(decoder.decode(data), pattern) : undefined
-      if (starred !== undefined && data && ERROR_PATH.test(path))
-        excerpt ??= fittingError(data, starred)
-      if ((excerpt === undefined && !isInPath(path)) || !visibility.isReadable(path)) return
-      total += 1
-      first.add({ path, excerpt })
+      // These znodes also have data of jobs that are gone.
+      const queue = queuePartOf(znodes, path)?.queue
+      if (queue !== undefined) queues.add(queue)
+      const excerpt =
+        queue === undefined && data?.length ? excerptOf(decoder.decode(data), pattern) : undefined
+      const isFound = excerpt !== undefined || isInPath(path)
+      if (isFound && visibility.isReadable(path)) add({ path, excerpt })
     },
     4,
   )
+  const searchQueue = async (queue: string): Promise<void> => {
+    if (!visibility.isReadable(queue)) return
+    await searchJobs(openQueue(session, queue), pattern, starred, add).catch(
+      ignoring('search the jobs of a queue', READ_REFUSED, 'BAD_DATA'),
+    )
+  }
+  await inSlices(queues, searchQueue, 1)
   return { total, matches: first.all() }
 }
 
-/**
- * Lists of errors show `*` in place of ids (../error-pattern.ts). Returns an excerpt if the error
- * in `data` matches such a pattern.
- */
-function fittingError(data: Uint8Array, text: string): Match['excerpt'] {
-  const { error } = parseObject<Failure>(Buffer.from(data))
-  if (typeof error !== 'string') return undefined
-  return fitsPattern(oneLine(error).trim(), text, undefined, String) ? ['', error, ''] : undefined
+/** @param starred Lists of errors show `*` in place of ids (../error-pattern.ts). */
+async function searchJobs(
+  queue: OpenQueue,
+  pattern: RegExp,
+  starred: string | undefined,
+  add: (match: Match) => void,
+): Promise<void> {
+  const excerptIn = (job: Job, value?: Buffer, note?: Buffer): Match['excerpt'] => {
+    const { error, stack, result, progress = job.run?.progress } = parseNote(note)
+    for (const text of [job.id, job.key, value?.toString(), error, stack, result, progress]) {
+      const excerpt = text === undefined ? undefined : excerptOf(text, pattern)
+      if (excerpt !== undefined) return excerpt
+    }
+    if (starred === undefined || error === undefined) return undefined
+    return fitsPattern(oneLine(error).trim(), starred, undefined, String)
+      ? ['', error, '']
+      : undefined
+  }
+  const { jobs } = await localTableOf(queue)
+  await inPages(Array.from(jobs.values()), async (page) => {
+    const bytes = await queue.segments.read(page.flatMap(({ value, note }) => [value, note]))
+    for (const [at, job] of page.entries()) {
+      const { number, run } = job
+      const excerpt = excerptIn(job, bytes[2 * at], bytes[2 * at + 1])
+      if (excerpt === undefined || run?.isCancelled || jobs.get(number) !== job) continue
+      add({ path: labelOf(queue.path, number), job: { queue: queue.path, number }, excerpt })
+    }
+  })
 }
 
 function oneLine(text: string): string {

@@ -2,8 +2,10 @@
 import { codeOf } from '../../core/base/kind.js'
 import { CONTAINER, KEPT } from '../../core/protocol/retention.js'
 import type { Session } from '../../app/session/session.js'
-import { retentionAt } from '../../app/view/whole-state.js'
+import { retentionAt, wholeState } from '../../app/view/whole-state.js'
 import { READ_REFUSED, ignore } from '../../app/api/ignored-errors.js'
+import { queuePartOf } from '../queue-paths.js'
+import type { QueuePart } from '../queue-paths.js'
 import { Smallest } from './smallest.js'
 import { pathMatcher } from './text-match.js'
 import type { Query } from './query.js'
@@ -34,6 +36,7 @@ export interface ChildReport {
   readonly children: number
   /** The id of the session that owns an ephemeral znode; 0 for any other znode. */
   readonly session: number
+  readonly queuePart?: QueuePart
 }
 
 export interface ZnodeReport {
@@ -42,6 +45,8 @@ export interface ZnodeReport {
   /** The time to live in ms, if the znode has one. */
   readonly ttl?: number
   readonly isContainer?: boolean
+  /** Set if a queue keeps its jobs in this znode. */
+  readonly queuePart?: QueuePart
   /** Missing while there is no leader. */
   readonly acl?: Acl | undefined
   readonly data: DataReport
@@ -78,6 +83,7 @@ export async function znodeReport(session: Session, query: Query): Promise<Znode
     stat,
     ...(retention > KEPT && { ttl: retention }),
     ...(retention === CONTAINER && { isContainer: true }),
+    ...partField(session, path),
     acl,
     data: dataReport(data),
     children: shown.map((name) => childReport(session, path, name)),
@@ -130,14 +136,20 @@ export function compareText(left: string, right: string): number {
 
 function childReport(session: Session, parent: string, name: string): ChildReport {
   try {
-    const stat = session.existsSync(parent === '/' ? `/${name}` : `${parent}/${name}`)
+    const path = parent === '/' ? `/${name}` : `${parent}/${name}`
+    const stat = session.existsSync(path)
     const { dataLength: bytes = 0, numChildren: children = 0, ephemeralOwner = 0 } = stat ?? {}
-    return { name, bytes, children, session: ephemeralOwner }
+    return { name, bytes, children, session: ephemeralOwner, ...partField(session, path) }
   } catch (error) {
     // The session may list the children, but may not read this one.
     ignore(error, 'read a child', READ_REFUSED)
     return { name, bytes: 0, children: 0, session: 0 }
   }
+}
+
+function partField({ replica }: Session, path: string): { queuePart?: QueuePart } {
+  const queuePart = queuePartOf(wholeState(replica).znodes, path)
+  return queuePart === undefined ? {} : { queuePart }
 }
 
 function dataReport(data: Uint8Array): DataReport {

@@ -1,9 +1,5 @@
-/**
- * The console's write routes that create, change or delete one znode, or retry or delete one dead
- * letter.
- */
+/** The console's write route that creates, changes or deletes one znode. */
 import type { IncomingMessage } from 'node:http'
-import { fetchDeadLetter } from '../../recipes/old-queue/management/dead-letter.js'
 import { abortable } from '../../recipes/common/requests.js'
 import { argumentError, badArguments } from '../../app/api/arguments.js'
 import { outcomeUnknown } from '../../app/api/refusal.js'
@@ -12,8 +8,6 @@ import { timeoutSignal } from '../../shell/time/real-time.js'
 import { json } from '../answer.js'
 import type { Answer } from '../answer.js'
 import { Query } from './query.js'
-import { parseDeadLetter } from '../../recipes/old-queue/znodes/queue-format.js'
-import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 
 /** The greatest size of a znode's data. */
 const DATA_BYTES_MAX = 1024 * 1024
@@ -48,25 +42,6 @@ export async function writeZnode(session: Session, request: IncomingMessage): Pr
     return json({ path, stat })
   }
   await session.delete(path, version, options)
-  return json({ path })
-}
-
-/**
- * POST puts a dead letter back into its queue, and DELETE drops it.
- *
- * @throws TypeError (`BAD_ARGUMENTS`) if the path is not that of a dead letter.
- * @throws ZooKeeperError `NODE_EXISTS` if another item with its id is in the queue.
- * @throws ZooKeeperError `NO_NODE` if it was put back or deleted before, or another error of the
- *   write.
- */
-export async function writeDeadLetter(session: Session, request: IncomingMessage): Promise<Answer> {
-  const path = new Query(request.url ?? '', ['path']).required('path')
-  const queue = parseDeadLetter(path)?.queue
-  if (queue === undefined)
-    throw badArguments(`${JSON.stringify(path)} is not the path of a dead letter`)
-  const letter = await fetchDeadLetter(session, queue, path)
-  if (letter === undefined) throw new ZooKeeperError('NO_NODE', `no znode ${path}`, { path })
-  await withWriteTimeout(() => (request.method === 'POST' ? letter.retry() : letter.delete()))
   return json({ path })
 }
 

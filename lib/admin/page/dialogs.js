@@ -2,6 +2,7 @@
 import { readData, useToken, write } from './api.js'
 import { element, replace } from './elements.js'
 import { faultOf } from './json-text.js'
+import { partWarning } from './queue-parts.js'
 import { plural } from './words.js'
 
 /** @import { Znode } from '../console/page-types.js' */
@@ -113,7 +114,7 @@ export async function askToCreate(parent) {
 }
 
 /** @param {Znode} znode */
-export async function askToSet({ path, stat }) {
+export async function askToSet({ path, stat, queuePart }) {
   const bytes = await readData(path)
   const { fields, data } = dataFields(textOf(bytes))
   const wasJson = faultOf(new TextDecoder().decode(bytes)) === undefined
@@ -136,6 +137,7 @@ export async function askToSet({ path, stat }) {
   return ask(
     { title: 'Change the data', button: 'Save', act },
     element('p', { class: 'path' }, path),
+    partWarning(queuePart),
     fields,
     element('p', { class: 'quiet' }, `Saved only if it still has version ${stat.version}.`),
     consent,
@@ -143,7 +145,7 @@ export async function askToSet({ path, stat }) {
 }
 
 /** @param {Znode} znode */
-export function askToDelete({ path, stat }) {
+export function askToDelete({ path, stat, queuePart }) {
   const act = () => write('DELETE', 'api/znode', { path, version: stat.version })
   const notes = [
     stat.numChildren > 0 &&
@@ -154,6 +156,7 @@ export function askToDelete({ path, stat }) {
   return ask(
     { title: 'Delete this znode?', button: 'Delete', isDangerous: true, act },
     element('p', { class: 'path' }, path),
+    partWarning(queuePart),
     notes.map((note) => element('p', { class: 'problem' }, note)),
     element('p', { class: 'quiet' }, `Deleted only if it still has version ${stat.version}.`),
   )

@@ -38,6 +38,13 @@ const NEARLY_FULL = 0.8
  * @type {Record<Problem, (row: AnyRow) => Line>}
  */
 const PROBLEMS = {
+  unreadable: (row) => [
+    'bad',
+    'unreadable',
+    'The jobs of the queue ',
+    queueLink(row, 'waiting'),
+    ' cannot be read, so its counts are unknown.',
+  ],
   dead: (row) => [
     'bad',
     'dead letters',

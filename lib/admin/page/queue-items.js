@@ -3,7 +3,7 @@
  * error, and its times.
  */
 import { actionButton, askToCancel, askToRemove, runItem } from './actions.js'
-import { badge, element, processText, znodeLink } from './elements.js'
+import { badge, element, processText } from './elements.js'
 import { payload } from './recipe-cards.js'
 import { plural, when } from './words.js'
 
@@ -39,9 +39,9 @@ const expanded = new Set()
  * @param {Report} report
  * @param {Refresh} refresh
  */
-export function itemList({ items, canWrite, id, zxid }, refresh) {
+export function itemList({ items, canWrite, isLookup }, refresh) {
   const lines = items.map((item) =>
-    element('li', {}, details(item, id !== undefined), canWrite && buttons(item, zxid, refresh)),
+    element('li', {}, details(item, isLookup), canWrite && buttons(item, refresh)),
   )
   return element('ul', { class: 'lines items' }, lines)
 }
@@ -87,25 +87,24 @@ function details(item, withState) {
     quiet(
       `priority ${priority} · `,
       createdAt !== undefined && ['put ', when(createdAt), ' · '],
-      znodeLink(path, 'znode'),
+      element('span', { class: 'path' }, path),
     ),
   )
 }
 
 /**
  * @param {Item} item
- * @param {number} zxid
  * @param {Refresh} refresh
  */
-function buttons(item, zxid, refresh) {
+function buttons(item, refresh) {
   const run = RUN_LABELS[item.state]
   return element(
     'div',
     { class: 'buttons' },
     run && actionButton(run, item.path, () => runItem(item), refresh),
     item.state === 'running'
-      ? actionButton('Cancel job', item.path, () => askToCancel(item, zxid), refresh, 'danger')
-      : actionButton('Delete', item.path, () => askToRemove(item, zxid), refresh, 'danger'),
+      ? actionButton('Cancel job', item.path, () => askToCancel(item), refresh, 'danger')
+      : actionButton('Delete', item.path, () => askToRemove(item), refresh, 'danger'),
   )
 }
 

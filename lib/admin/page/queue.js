@@ -97,7 +97,7 @@ export const queue = {
    * @param {Refresh} refresh
    */
   show(report, refresh) {
-    const { canWrite, oldestAgeMs, groups = [], id } = report
+    const { canWrite, oldestAgeMs, groups = [], isLookup } = report
     const age =
       oldestAgeMs !== undefined && `The oldest item became due ${duration(oldestAgeMs)} ago.`
     return [
@@ -126,7 +126,7 @@ export const queue = {
       element(
         'section',
         { class: 'panel' },
-        id === undefined ? page(report, refresh) : found(report, refresh),
+        isLookup ? found(report, refresh) : page(report, refresh),
       ),
     ]
   },
@@ -134,13 +134,21 @@ export const queue = {
 
 /** @param {Fragment} parameters */
 async function load(parameters) {
-  const { path, state, group, id, offset } = parameters
-  const report = await read('api/queue', { path, state, group, id, offset, limit: PAGE_SIZE })
+  const { path, state, group, id, number, offset } = parameters
+  const report = await read('api/queue', {
+    path,
+    state,
+    group,
+    id,
+    number,
+    offset,
+    limit: PAGE_SIZE,
+  })
   // The server chooses the initial tab. It is remembered here, so that a refresh cannot put
   // another tab's buttons under the pointer.
   parameters.state = report.state
   recordCounts(report)
-  return { ...report, group, id, at: Date.now() }
+  return { ...report, group, id, isLookup: (id ?? number) !== undefined, at: Date.now() }
 }
 
 /**
@@ -149,7 +157,7 @@ async function load(parameters) {
  * @param {string} title
  */
 function tab(report, state, title) {
-  const { path, state: current, id } = report
+  const { path, state: current, isLookup } = report
   const counts = countsOf(report)
   const samples = histories.get(path) ?? []
   const end = samples[samples.length - 1].at
@@ -158,7 +166,7 @@ function tab(report, state, title) {
     const time = end - (length - 1 - step) * STEP_MS
     return (samples.findLast(({ at }) => at <= time) ?? samples[0])[state]
   })
-  const isCurrent = state === current && id === undefined
+  const isCurrent = state === current && !isLookup
   return element(
     'a',
     {
@@ -273,9 +281,9 @@ function found(report, refresh) {
     return report.total > 0
       ? scheduleList(report, refresh)
       : empty('No schedule has exactly this id.')
-  return report.total > 0
-    ? itemList(report, refresh)
-    : empty('No item has exactly this id. A finished item is kept only with keepCompleted.')
+  if (report.total > 0) return itemList(report, refresh)
+  const reason = report.id === undefined ? 'The item is gone.' : 'No item has exactly this id.'
+  return empty(`${reason} A finished item is kept only with keepCompleted.`)
 }
 
 /**

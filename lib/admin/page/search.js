@@ -1,6 +1,6 @@
-/** The console's search in the paths and the data of all znodes. */
+/** The console's search in the paths and the data of all znodes, and in all jobs. */
 import { read } from './api.js'
-import { element, empty, znodeLink } from './elements.js'
+import { address, element, empty, znodeLink } from './elements.js'
 import { count, plural } from './words.js'
 
 /** @import { Reads } from '../console/page-types.js' */
@@ -41,14 +41,15 @@ export const search = {
 
   /** @param {Report} report */
   show(report) {
-    if (report.text === undefined) return empty('Searches all znodes. Letter case does not count.')
+    if (report.text === undefined)
+      return empty('Searches all znodes and jobs. Letter case does not count.')
     const { text, total, matches } = report
-    if (total === 0) return empty(`No znode that this console may read has “${text}”.`)
+    if (total === 0) return empty(`No znode or job that this console may read has “${text}”.`)
     const cut = total > matches.length ? `; the first ${count(matches.length)} are shown` : ''
     return element(
       'section',
       { class: 'panel' },
-      element('p', { class: 'quiet' }, `${plural(total, 'znode')}${cut}`),
+      element('p', { class: 'quiet' }, `${plural(total, 'match', 'matches')}${cut}`),
       element('ul', { class: 'list matches', 'data-arrows': '' }, matches.map(match)),
     )
   },
@@ -76,12 +77,18 @@ function sendable(text) {
 }
 
 /** @param {Reads['api/search']['matches'][number]} match */
-function match({ path, excerpt }) {
+function match({ path, job, excerpt }) {
   const [before, found, after] = excerpt ?? []
   return element(
     'li',
     {},
-    znodeLink(path),
+    job === undefined
+      ? znodeLink(path)
+      : element(
+          'a',
+          { class: 'path', href: address('queue', { path: job.queue, number: job.number }) },
+          path,
+        ),
     excerpt && element('p', { class: 'payload' }, before, element('mark', {}, found), after),
   )
 }

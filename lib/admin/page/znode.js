@@ -5,6 +5,7 @@
 import { read } from './api.js'
 import { askToCreate, askToDelete, askToSet } from './dialogs.js'
 import { address, element, empty, sessionLink, table, znodeLink } from './elements.js'
+import { partName, partNote } from './queue-parts.js'
 import { count, duration, plural, since, size, when } from './words.js'
 import { dataPanel } from './znode-data.js'
 
@@ -49,6 +50,7 @@ export const znodes = {
       element(
         'div',
         { class: 'stack' },
+        partNote(report),
         report.canWrite ? actions(report, refresh) : undefined,
         element('section', { class: 'panel' }, dataPanel(report)),
         element('section', { class: 'panel' }, element('h2', {}, 'Stat'), statList(report)),
@@ -116,8 +118,9 @@ function children({ path, stat, children: shown, matching, next, filter, after }
 }
 
 /** @param {Znode['children'][number]} child */
-function about({ bytes, children: below, session }) {
+function about({ bytes, children: below, session, queuePart }) {
   const parts = [
+    queuePart && partName(queuePart),
     below > 0 ? plural(below, 'child', 'children') : undefined,
     bytes > 0 ? size(bytes) : undefined,
     session === 0 ? undefined : 'ephemeral',

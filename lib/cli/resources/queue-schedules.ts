@@ -1,5 +1,5 @@
 /** The actions of `vivarium queue` that list and remove a queue's stored schedules. */
-import { isOverdue } from '../../admin/queue-extras.js'
+import { isOverdue } from '../../admin/queue-figures.js'
 import { storedTextOf } from '../../admin/shown-text.js'
 import { Queue } from '../../recipes/queue/queue.js'
 import { confirmDeletion } from '../confirm.js'

@@ -5,10 +5,11 @@
  */
 import { errorLinesOf } from '../../admin/error-pattern.js'
 import type { ErrorLine } from '../../admin/error-pattern.js'
-import { countCompleted, fetchExtras } from '../../admin/queue-extras.js'
+import { fetchExtras } from '../../admin/queue-figures.js'
 import { storedTextOf } from '../../admin/shown-text.js'
 import { KEY_UNITS_MAX } from '../../core/base/limits.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
+import { OpenQueue } from '../../recipes/queue/stored/open-queue.js'
 import { fetchQueueNames } from '../../recipes/queue/stored/worker-format.js'
 import type { BulkOptions } from '../../recipes/queue/bulk-changes.js'
 import type { QueueCounts, QueueState } from '../../recipes/queue/listed-item.js'
@@ -64,12 +65,23 @@ function queueOf({ session, path }: Resource): QueueWithResults<unknown, Coordin
 
 async function summary(resource: Resource): Promise<QueueCounts & OutputRecord> {
   const queue = queueOf(resource)
-  const [counts, paused, extras] = await Promise.all([
+  const [counts, paused, completed, { workers, ...schedules }] = await Promise.all([
     queue.counts(),
     queue.isPaused(),
+    countCompleted(resource),
     fetchExtras(resource.session, resource.path),
   ])
-  return { ...counts, paused, ...extras }
+  return {
+    ...counts,
+    paused,
+    ...(workers && { workers }),
+    ...(completed > 0 && { completed }),
+    ...schedules,
+  }
+}
+
+function countCompleted({ session, path }: Resource): Promise<number> {
+  return OpenQueue.of(session, path).read((table) => table.completed.size)
 }
 
 async function show(resource: Resource): Promise<void> {
@@ -134,12 +146,12 @@ async function cancel(resource: Resource, shown: string): Promise<void> {
 
 async function retry(resource: Resource): Promise<void> {
   const { name, output, signal } = resource
-  const paths = isFiltered(resource) ? await matchingErrors(resource, 'dead') : undefined
+  const chosen = isFiltered(resource) ? await matchingErrors(resource, 'dead') : undefined
   let all = 0
   const onProgress = (done: number, total: number): void =>
     output.progress('retrying', done, (all = total))
-  const retried = await queueOf(resource).retryAll({ filter: among(paths), onProgress, signal })
-  const skipped = (paths?.size ?? all) - retried
+  const retried = await queueOf(resource).retryAll({ filter: among(chosen), onProgress, signal })
+  const skipped = (chosen?.size ?? all) - retried
   output.result(
     { name, retried, skipped },
     () => `put back ${pluralize(retried, nounOf('dead'))}\n`,
@@ -167,8 +179,9 @@ async function clear(resource: Resource, state: Exclude<State, 'running'>): Prom
     await confirmDeletion(resource, what, rowsText(errors.map(errorRowOf)))
   }
   const isUncounted = isSet(flags, 'yes') && !isFiltered(resource)
-  const filter = ({ path, error }: Job): boolean =>
-    (isUncounted || items.has(path)) && (error === undefined || counts.has(error))
+  const filter = (job: Job): boolean =>
+    (isUncounted || items.has(identityOf(job))) &&
+    (job.error === undefined || counts.has(job.error))
   const onProgress = (done: number, total: number): void => output.progress('clearing', done, total)
   const deleted = await queueOf(resource).clear(state, { filter, onProgress, signal })
   output.result({ name, deleted, errors }, () => `deleted ${pluralize(deleted, nounOf(state))}\n`)
@@ -214,10 +227,10 @@ async function groupsOf(resource: Resource, state: State): Promise<ErrorGroups> 
 }
 
 async function* itemsOf(resource: Resource, state: State): AsyncGenerator<Job> {
-  const { session, path, output, signal } = resource
+  const { output, signal } = resource
   const queue = queueOf(resource)
   const total =
-    state === 'completed' ? await countCompleted(session, path) : (await queue.counts())[state]
+    state === 'completed' ? await countCompleted(resource) : (await queue.counts())[state]
   let done = 0
   for await (const item of queue.list(state, { signal })) {
     if (done++ % PROGRESS_ITEMS === 0) output.progress('reading', done - 1, Math.max(done, total))
@@ -238,7 +251,7 @@ async function* matchingItems(
 }
 
 /**
- * Returns the last error of each item that matches the filter, by the item's path.
+ * Returns the last error of each item that matches the filter, by its `identityOf`.
  *
  * @throws Failure if any `--error` or `--id` matches no item, because it may be mistyped.
  */
@@ -249,8 +262,9 @@ async function matchingErrors(
   const errors = new Map<string, string | undefined>()
   const itemFilter = await itemFilterOf(resource, state)
   let { texts, ids } = itemFilter
-  for await (const { path, id, error } of matchingItems(resource, state, itemFilter)) {
-    errors.set(path, error)
+  for await (const job of matchingItems(resource, state, itemFilter)) {
+    const { id, error } = job
+    errors.set(identityOf(job), error)
     texts = texts.filter((text) => !itemFilter.groups.matches(error ?? '', text))
     ids = ids.filter((each) => each !== id)
   }
@@ -268,8 +282,13 @@ function isFiltered({ flags }: Resource): boolean {
   return FILTERS.some((option) => option in flags)
 }
 
-function among(paths: ReadonlyMap<string, unknown> | undefined): BulkOptions['filter'] {
-  return paths && (({ path }) => paths.has(path))
+/** The number in a path starts again in an empty queue. */
+function identityOf({ path, createdAt }: Job): string {
+  return `${path} ${createdAt?.getTime()}`
+}
+
+function among(chosen: ReadonlyMap<string, unknown> | undefined): BulkOptions['filter'] {
+  return chosen && ((job) => chosen.has(identityOf(job)))
 }
 
 async function noteIfPaused(resource: Resource): Promise<void> {

@@ -29,11 +29,23 @@ export async function changeAll(
   session: Coordinator,
   path: string,
   state: ListedState,
+  options: BulkOptions<Buffer, Listed> & CallLimits,
+  commandOf: (found: Found) => Command,
+): Promise<number> {
+  const queue = OpenQueue.of(session, path)
+  const all = await queue.fetch((table) => scan(queue, table, state), options)
+  return changeEach(queue, all, options, commandOf)
+}
+
+/** Like `changeAll`, for jobs that the caller has found. */
+export async function changeEach(
+  { session, path }: OpenQueue,
+  all: readonly Found[],
   { filter, onProgress, ...limits }: BulkOptions<Buffer, Listed> & CallLimits,
   commandOf: (found: Found) => Command,
 ): Promise<number> {
+  // The queue may close while a filter waits.
   const open = (): OpenQueue => OpenQueue.of(session, path)
-  const all = await open().fetch((table) => scan(open(), table, state), limits)
   let count = 0
   for (let at = 0; at < all.length; at += BATCH_MAX) {
     let batch = all.slice(at, at + BATCH_MAX)

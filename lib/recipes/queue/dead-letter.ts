@@ -4,7 +4,7 @@ import type { Coordinator } from '../../app/session/coordinator.js'
 import { publicWrite } from '../common/call-lifecycle.js'
 import type { Found, Listed } from './listing.js'
 import { OpenQueue } from './stored/open-queue.js'
-import type { Command } from './table/commands.js'
+import { labelOf } from './working/attempt.js'
 
 /**
  * An entry of the dead-letter queue: an item that has failed too often, has crashed too many
@@ -57,7 +57,7 @@ export class DeadLetter {
    * @throws ZooKeeperError `NO_NODE` if the dead letter was put back or deleted before.
    */
   retry(): Promise<void> {
-    return this.#write(['retry', ...this.#job])
+    return changeLetter(OpenQueue.of(this.#session, this.#queue), this.#job, 'retry')
   }
 
   /**
@@ -66,19 +66,24 @@ export class DeadLetter {
    * @throws ZooKeeperError `NO_NODE` if the dead letter was put back or deleted before.
    */
   delete(): Promise<void> {
-    return this.#write(['remove', ...this.#job, 'dead'])
+    return changeLetter(OpenQueue.of(this.#session, this.#queue), this.#job, 'remove')
   }
+}
 
-  #write(command: Command): Promise<void> {
-    const [session, path, name] = [this.#session, this.#queue, `the dead letter ${this.path}`]
-    const writing = OpenQueue.of(session, path)
-      .writes.send(command)
-      .then((result) => {
-        if (result === false) throw new ZooKeeperError('NO_NODE', `${name} is gone`, { path })
-        if (result !== 'conflict') return
-        const message = `${name} stays, because another item with its id is in the queue`
-        throw new ZooKeeperError('NODE_EXISTS', message, { path })
-      })
-    return publicWrite(session, path, undefined, writing)
-  }
+/** Implements `retry` and `delete`. */
+export function changeLetter(
+  { session, path, writes }: OpenQueue,
+  job: readonly [number: number, version: string],
+  change: 'retry' | 'remove',
+): Promise<void> {
+  const name = `the dead letter ${labelOf(path, job[0])}`
+  const writing = writes
+    .send(change === 'retry' ? [change, ...job] : [change, ...job, 'dead'])
+    .then((result) => {
+      if (result === false) throw new ZooKeeperError('NO_NODE', `${name} is gone`, { path })
+      if (result !== 'conflict') return
+      const message = `${name} stays, because another item with its id is in the queue`
+      throw new ZooKeeperError('NODE_EXISTS', message, { path })
+    })
+  return publicWrite(session, path, undefined, writing)
 }

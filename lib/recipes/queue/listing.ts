@@ -1,17 +1,22 @@
 /** Reads jobs for `counts`, `get` and `list`. */
 import { decodeValue } from '../../app/api/value-text.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import { dateOf } from '../common/date.js'
 import { inSlices } from '../common/slices.js'
 import type { QueueCounts, QueueState } from './listed-item.js'
 import type { ListedItem } from './listed-item.js'
 import type { CompletedItem } from './listed-item.js'
 import { parseNote } from './stored/notes.js'
+import type { Note } from './stored/notes.js'
 import type { Contents, OpenQueue } from './stored/open-queue.js'
 import { byPlace } from './table/job-order.js'
 import type { JobTable } from './table/job-table.js'
 import type { Job } from './table/job.js'
 import { labelOf, progressOf } from './working/attempt.js'
 import { isGone, orphansOf } from './working/owners.js'
+
+/** This many jobs are sorted in one step, which takes a few ms. */
+const SORTED_MAX = 8192
 
 export type ListedState = QueueState | 'completed'
 export type Listed = ListedItem | CompletedItem
@@ -23,9 +28,15 @@ export interface Found {
   readonly state: ListedState
 }
 
-export function countsOf({ copy, log }: OpenQueue, table: JobTable): QueueCounts {
+/** Counts at one moment. That is a later one if many jobs have just become due. */
+export async function countsOf(queue: OpenQueue, table: JobTable): Promise<QueueCounts> {
+  const { session, copy, log } = queue
+  if (!copy.order.advance(copy.now())) {
+    await nextTurn(session)
+    await copy.catchUp()
+    return countsOf(queue, copy.read())
+  }
   const { jobs, running, dead, completed } = table
-  while (!copy.order.advance(copy.now()));
   const isListed = ({ run }: Job): boolean => run!.isCancelled !== true
   const orphans = orphansOf(log, table).filter(isListed).length
   const delayed = copy.order.delayedCount
@@ -38,30 +49,73 @@ export function countsOf({ copy, log }: OpenQueue, table: JobTable): QueueCounts
 }
 
 /** @returns `undefined` for a cancelled job. */
-export function foundOf({ log }: OpenQueue, job: Job, now: number): Found | undefined {
-  const { state, version, run, dueAt } = job
-  if (run?.isCancelled) return undefined
-  const isWaiting = state === 'waiting' || (run !== undefined && isGone(log, run.owner))
-  if (!isWaiting) return { job, version, state }
-  return { job, version, state: dueAt > now && run === undefined ? 'delayed' : 'waiting' }
+export function stateOf(
+  { state, run, dueAt }: Job,
+  now: number,
+  isOwnerGone: (owner: string) => boolean,
+): ListedState | undefined {
+  if (run === undefined) return state === 'waiting' && dueAt > now ? 'delayed' : state
+  if (run.isCancelled) return undefined
+  return isOwnerGone(run.owner) ? 'waiting' : 'running'
 }
 
-/** Delayed and ended jobs are ordered by their time, and others by their place. */
+/** @returns `undefined` for a cancelled job. */
+export function foundOf({ log }: OpenQueue, job: Job, now: number): Found | undefined {
+  const state = stateOf(job, now, (owner) => isGone(log, owner))
+  return state && { job, version: job.version, state }
+}
+
+/**
+ * Delayed and ended jobs are ordered by their time, and others by their place.
+ *
+ * @param needed The list may end after this many unfinished jobs, which saves their sorting.
+ */
 export async function scan(
   queue: OpenQueue,
   table: JobTable,
   state: ListedState,
+  needed: number = Infinity,
 ): Promise<Found[]> {
   const now = queue.copy.now()
   const all = state === 'waiting' || state === 'delayed' ? table.jobs.values() : table[state]
-  const list: Found[] = []
-  await inSlices(queue.session, Array.from(all), (job) => {
-    const found = table.has(job) ? foundOf(queue, job, now) : undefined
-    if (found?.state === state) list.push(found)
-  })
-  if (state === 'delayed') return list.sort((left, right) => left.job.dueAt - right.job.dueAt)
   const isEnded = state === 'dead' || state === 'completed'
-  return isEnded ? list : list.sort((left, right) => byPlace(left.job, right.job))
+  const compare = ({ job: left }: Found, { job: right }: Found): number =>
+    state === 'delayed' ? left.dueAt - right.dueAt : byPlace(left, right)
+  const list: Found[] = []
+  let last: Found | undefined
+  await inSlices(queue.session, Array.from(all), (job) => {
+    const found = foundOf(queue, job, now)
+    if (found?.state !== state || (last && compare(found, last) >= 0) || !table.has(job)) return
+    if (list.push(found) !== SORTED_MAX || isEnded || needed > SORTED_MAX / 2) return
+    list.sort(compare).length = needed
+    last = list.at(-1)
+  })
+  return isEnded ? list : sortInSlices(queue.session, list, compare)
+}
+
+/** A stable merge sort. */
+async function sortInSlices<T>(
+  session: Coordinator,
+  list: T[],
+  compare: (left: T, right: T) => number,
+): Promise<T[]> {
+  if (list.length <= SORTED_MAX) return list.sort(compare)
+  const half = list.length >> 1
+  const left = await sortInSlices(session, list.slice(0, half), compare)
+  await nextTurn(session)
+  const right = await sortInSlices(session, list.slice(half), compare)
+  if (compare(left.at(-1)!, right[0]!) <= 0) return left.concat(right)
+  let fromLeft = 0
+  await inSlices(session, list.keys(), (at) => {
+    const [one, other] = [left[fromLeft], right[at - fromLeft]]
+    const isLeft = other === undefined || (one !== undefined && compare(one, other) <= 0)
+    list[at] = isLeft ? left[fromLeft++]! : other
+  })
+  return list
+}
+
+function nextTurn({ clock }: Coordinator): Promise<void> {
+  return new Promise((resolve) => clock.afterTurn(resolve))
 }
 
 /** A job gets `undefined` if it is gone, or has changed since it was found. */
@@ -85,6 +139,10 @@ export async function fetchListed(
     ]),
   )
   return list.map(({ job }) => byNumber.get(job.number))
+}
+
+export function errorOf(state: ListedState, { error }: Note): string | undefined {
+  return error ?? (state === 'dead' ? 'the state was full, so the error was not stored' : undefined)
 }
 
 type Fields = Omit<Listed, 'value' | 'data' | 'error' | 'stack'> & { readonly changedAt: Date }
@@ -112,9 +170,9 @@ function fieldsOf({ path, copy }: OpenQueue, job: Job, state: ListedState): Fiel
 
 function listedOf({ changedAt, ...fields }: Fields, contents: Contents): Listed {
   const data = Buffer.from(contents.value)
-  const { error, stack, result, progress, startedAt = 0 } = parseNote(contents.note)
-  const listed = { ...fields, value: data, data, error, stack }
-  if (fields.state === 'dead') listed.error ??= 'the state was full, so the error was not stored'
+  const note = parseNote(contents.note)
+  const { stack, result, progress, startedAt = 0 } = note
+  const listed = { ...fields, value: data, data, error: errorOf(fields.state, note), stack }
   if (fields.state !== 'completed') return { ...listed, state: fields.state }
   return {
     ...listed,

@@ -127,6 +127,17 @@ inChromium(
     t.is(await page.until('document.querySelector(".items .payload:last-child").textContent'), name)
     await page.until('location.hash = "#search?text=ONERROR"')
     t.is(await page.until('document.querySelector("mark")?.textContent'), 'onerror')
+    await page.until(`(document.querySelector('.matches a[href^="#queue"]').click(), true)`)
+    t.is(await page.until('document.querySelector(".items bdi")?.textContent'), name)
+
+    // The znodes of a queue are not deleted without a warning.
+    await page.until('location.hash = "#znodes?path=/mails&filter=segment"')
+    await page.until('document.querySelector(".list")?.textContent.includes("values of jobs")')
+    await page.until('(document.querySelector(".list a").click(), true)')
+    await page.until('document.querySelector("main").textContent.includes("of the queue /mails")')
+    await page.until(press('Delete'))
+    await page.until('document.querySelector("dialog").textContent.includes("loses that data")')
+    await page.until(press('Cancel'))
 
     // The question lists the errors, and one that arrives before the answer stays.
     await queue.clear('waiting')

@@ -3,10 +3,11 @@ import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import type { DeletionReport } from '../../../lib/admin/console/deletion-report.js'
 import type { OverviewReport } from '../../../lib/admin/console/overview-report.js'
-import type { QueueReport } from '../../../lib/admin/console/queue-report.js'
+import type { ItemReport, QueueReport } from '../../../lib/admin/console/queue-report.js'
 import { viewOf } from '../../../lib/app/view/gateway-sessions.js'
 import type { Session } from '../../../lib/index.js'
 import { Lock, Queue, RateLimiter, Store, schedule } from '../../../lib/recipes/index.js'
+import { OpenQueue } from '../../../lib/recipes/queue/stored/open-queue.js'
 import { world } from '../testing/support.js'
 import { ask, unlocked } from './support.js'
 
@@ -18,6 +19,11 @@ const fail = (): Promise<void> => Promise.reject(new Error('down'))
 const SLOW_RETRIES = { attempts: 5, retryDelay: HOUR_MS, onError: ignore }
 
 type Given = Record<string, string>
+
+/** The parameters of an action on a listed item. */
+function targetOf(item: ItemReport | undefined): Given {
+  return { path: item?.path ?? '', version: item?.version ?? '' }
+}
 
 interface Scene {
   readonly zk: Session
@@ -107,11 +113,11 @@ test('the deletion of a group spares another status, and another end of a long e
 test('a later flood of ids does not widen the group that is deleted', async (t) => {
   const { call, page, bury } = await scene(t)
   for (const id of ['1', '404']) await bury(id, `order ${id}`)
-  const { groups = [], zxid } = await page()
+  const { groups = [], until } = await page()
   const { group } = groups.find(({ error }) => error === 'order 1')!
   for (let id = 500; id < 560; id++) await bury(String(id), `order ${id}`)
   t.like((await page()).groups, [{ count: 62 }])
-  const seen = { path, state: 'dead', group, until: String(zxid) }
+  const seen = { path, state: 'dead', group, until: String(until) }
   t.like(await call('GET', 'deletion', seen), { count: 1, errors: [{ error: 'order 1' }] })
   t.like(await call('POST', 'queue', { ...seen, action: 'clear' }), { count: 1 })
 })
@@ -127,7 +133,7 @@ test('a deletion spares an error that it has not shown, also if its item enters 
   await queue.pause()
   await queue.put('never tried')
   await advance(HOUR_MS / 2 + 60_000)
-  const seen = { path, state: 'waiting', until: String((await page()).zxid) }
+  const seen = { path, state: 'waiting', until: String((await page()).until) }
   const report = (await call('GET', 'deletion', seen)) as DeletionReport
   t.like(report, { count: 2, errors: [{ error: 'early', count: 1 }] })
   await advance(HOUR_MS / 2)
@@ -139,56 +145,90 @@ test('a deletion spares an error that it has not shown, also if its item enters 
 
 test('one item is not deleted if it has failed after it was shown', async (t) => {
   const { queue, call, page, advance } = await scene(t)
-  const item = { path: await queue.put('') }
-  const until = String((await page()).zxid)
+  await queue.put('')
+  const item = targetOf((await page()).items[0])
   queue.consume(fail, SLOW_RETRIES).catch(ignore)
   await advance(1000)
-  t.like(await call('DELETE', 'item', { ...item, until }), { isChanged: false })
-  const now = String((await page()).zxid)
-  t.like(await call('DELETE', 'item', { ...item, until: now }), { isChanged: true })
+  t.like(await call('DELETE', 'item', item), { isChanged: false })
+  t.like(await call('DELETE', 'item', targetOf((await page()).items[0])), { isChanged: true })
+})
+
+test('no action on a job that is gone hits a later job with its number', async (t) => {
+  const { queue, call, page, bury } = await scene(t)
+  await bury('a', 'down')
+  const { items, until } = await page()
+  const item = targetOf(items[0])
+  await queue.clear('dead')
+  await bury('b', 'down')
+  t.is((await page()).items[0]?.path, item['path'])
+  for (const method of ['POST', 'DELETE'])
+    t.like(await call(method, 'dead-letter', item), { error: 'NO_NODE' })
+  const all = { path, action: 'clear', state: 'dead', until: String(until) }
+  t.like(await call('POST', 'queue', all), { count: 0 })
+  await queue.clear('dead')
+  await queue.put('', { delay: HOUR_MS })
+  for (const method of ['POST', 'DELETE'])
+    t.like(await call(method, 'item', { ...item, running: '1' }), { isChanged: false })
+  t.like(await queue.counts(), { delayed: 1 })
+})
+
+test('a deletion spares a job that has got another value after it was counted', async (t) => {
+  const { queue, call, page, advance } = await scene(t)
+  for (const id of 'ab') await queue.put('old', { id })
+  const seen = { path, state: 'waiting', until: String((await page()).until) }
+  await advance(10)
+  await queue.put('new', { id: 'a', replace: true })
+  t.like(await call('POST', 'queue', { ...seen, action: 'clear' }), { count: 1 })
+  t.like(await page(), { total: 1, items: [{ data: 'new' }] })
 })
 
 test('an action changes only the chosen group, and no item that is newer than the count', async (t) => {
   const { queue, call, page, bury } = await scene(t)
   for (const id of '123') await bury(id, `order ${id} is late`)
   await bury('4', 'other')
-  const { groups = [], zxid } = await page()
+  const { groups = [], until } = await page()
   t.like(groups, [{ count: 3, error: 'order 3 is late', pattern: 'order * is late' }, { count: 1 }])
   const { group } = groups[0]!
   t.like(await page({ group, limit: '2' }), { total: 3, items: [{ id: '3' }, { id: '2' }] })
   t.like(await page({ group, limit: '2', offset: '8' }), { offset: 2, items: [{ id: '1' }] })
   await bury('5', 'order 5 is late')
-  const shown = { path, state: 'dead', until: String(zxid) }
+  const shown = { path, state: 'dead', until: String(until) }
   t.like(await call('POST', 'queue', { ...shown, action: 'retryAll', group }), { count: 3 })
   t.like(await call('POST', 'queue', { ...shown, action: 'clear' }), { count: 1 })
   t.like(await call('POST', 'queue', { path, action: 'clear' }), { error: 'BAD_ARGUMENTS' })
   t.like(await queue.counts(), { waiting: 3, dead: 1 })
 })
 
-test('a long id is found as it was given, also for a dead letter without its error', async (t) => {
-  const { zk, call, page, bury } = await scene(t)
+test('a long id is found as it was given', async (t) => {
+  const { page, bury } = await scene(t)
   const id = 'a/b,\u202E'.repeat(30)
   await bury(id, 'down')
-  const { items } = await page({ id })
-  t.like(items, [{ id, state: 'dead', error: 'down' }])
-  await zk.delete(`${items[0]!.path}/failure`)
-  t.is((await page({ id })).total, 1)
-  t.regex((await page()).groups![0]!.error, /not stored/)
-  t.regex(JSON.stringify(await call('GET', 'recipes')), /not stored/)
+  t.like((await page({ id })).items, [{ id, state: 'dead', error: 'down' }])
+})
+
+test('a dead letter without its error says so, and is grouped', async (t) => {
+  const { zk, queue, page } = await scene(t)
+  await queue.put('')
+  await queue.takeLocked()
+  // A worker sends this command if the state is full.
+  const { copy, writes } = OpenQueue.of(zk, path)
+  const [job] = copy.table.running
+  await writes.send(['bury', 0, job!.number, job!.run!.id])
+  const { items, groups } = await page()
+  for (const one of [items[0], groups?.[0]]) t.regex(one?.error ?? '', /not stored/)
 })
 
 test('an item without an id shows its error and no id, and can be run and removed', async (t) => {
   const { queue, call, page, problems, advance } = await scene(t)
-  const item = { path: await queue.put('', { attempts: 9 }) }
+  await queue.put('', { attempts: 9 })
   queue.consume(fail, SLOW_RETRIES).catch(ignore)
   await advance(1000)
-  t.like(await call('GET', 'recipes'), {
-    recipes: [{ holders: [{ id: undefined, error: 'down' }] }],
-  })
+  t.like(await call('GET', 'recipes'), { recipes: [{ holding: 1, waiting: 0 }] })
   t.deepEqual(await problems(), ['a/b retrying'])
-  t.like(await call('POST', 'item', item), { isChanged: true })
+  t.like(await call('POST', 'item', targetOf((await page()).items[0])), { isChanged: true })
   await advance(10_000)
   t.like(await page(), { state: 'delayed', items: [{ id: undefined, attempts: 2, error: 'down' }] })
+  const item = targetOf((await page()).items[0])
   for (const other of ['/', '/queues', path, 'x'])
     t.like(await call('DELETE', 'item', { path: other }), { error: 'BAD_ARGUMENTS' })
   t.like(await call('DELETE', 'item', item), { isChanged: true })
@@ -263,15 +303,15 @@ test('completed jobs are listed, found and deleted, and count as no items', asyn
     ['vivarium_queue_completed_jobs{queue="/elsewhere"} 3'],
   )
   t.like(await page({ ...own, id: 'a' }), { items: [{ result: { data: '["a"]' } }] })
-  const { items, state, zxid } = await page(own)
+  const { items, state, until } = await page(own)
   t.deepEqual(
     items.map(({ id }) => id),
     ['c', 'b', 'a'],
   )
-  await call('DELETE', 'item', { path: items[0]!.path })
+  await call('DELETE', 'item', targetOf(items[0]))
   await queue.put('', { id: 'later' })
   await advance(1000)
-  const seen = { ...own, state, until: String(zxid) }
+  const seen = { ...own, state, until: String(until) }
   t.like(await call('GET', 'deletion', seen), { count: 2 })
   t.like(await call('POST', 'queue', { ...seen, action: 'clear', shown: '1' }), { count: 2 })
   t.like(await page(own), { completed: 1, items: [{ id: 'later' }] })
@@ -285,8 +325,9 @@ test('a running job shows its progress, and counts nowhere once it is cancelled'
   await advance(1000)
   t.like(await page({ state: 'running' }), { items: [{ progress: { data: '0' } }] })
   t.like(await call('GET', 'recipes', { all: '1' }), { total: 1 })
-  t.like(await call('DELETE', 'item', { path: item.path }), { isChanged: false })
-  t.like(await call('DELETE', 'item', { path: item.path, running: '1' }), { isChanged: true })
+  const target = targetOf((await page({ state: 'running' })).items[0])
+  t.like(await call('DELETE', 'item', target), { isChanged: false })
+  t.like(await call('DELETE', 'item', { ...target, running: '1' }), { isChanged: true })
   await advance(1000)
   t.like(item.signal.reason, { code: 'JOB_CANCELLED' })
   const counts = { waiting: 1, running: 0, delayed: 0, dead: 0 }

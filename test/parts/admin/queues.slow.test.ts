@@ -5,6 +5,7 @@ import type { IncomingMessage } from 'node:http'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import type { AdminHandler, AdminOptions } from '../../../lib/admin/index.js'
+import type { QueueReport } from '../../../lib/admin/console/queue-report.js'
 import type { RecipeReport, RecipesReport } from '../../../lib/admin/console/recipe-report.js'
 import { Directory } from '../../../lib/admin/directory.js'
 import { Metrics } from '../../../lib/admin/metrics.js'
@@ -16,7 +17,6 @@ import type { Ensemble } from '../../../lib/testing/index.js'
 import { world } from '../testing/support.js'
 import { ask, unlocked } from './support.js'
 import type { Asked } from './support.js'
-import { queueOfKind } from '../recipes/queue/item-kinds.js'
 
 const PROMTOOL = '/usr/bin/promtool'
 const NONE = { waiting: 0, running: 0, delayed: 0, dead: 0 }
@@ -27,6 +27,7 @@ interface Scene {
   readonly zk: Session
   readonly handler: AdminHandler
   readonly recipes: () => Promise<readonly RecipeReport[]>
+  readonly page: (path: string, state?: string) => Promise<QueueReport>
   readonly scrape: (asked?: Asked) => Promise<string>
 }
 
@@ -43,7 +44,9 @@ async function scene(
     (JSON.parse((await ask(handler, '/api/recipes?all=1')).body) as RecipesReport).recipes
   const scrape = async (asked?: Asked): Promise<string> =>
     (await ask(handler, '/metrics', asked)).body
-  return { ensemble, zk, handler, recipes, scrape }
+  const page: Scene['page'] = async (path, state = 'waiting') =>
+    JSON.parse((await ask(handler, `/api/queue?path=${path}&state=${state}`)).body) as QueueReport
+  return { ensemble, zk, handler, recipes, page, scrape }
 }
 
 /** Reads the series of one queue, or those without the label `queue`. A missing series is `NaN`. */
@@ -60,16 +63,14 @@ function figuresIn(body: string, queue?: string): { counts: object; seconds: num
   return { counts: Object.fromEntries(counts), seconds }
 }
 
-for (const [path, temporary] of [
-  ['/jobs', false],
-  ['/', true],
-] as const) {
+for (const path of ['/jobs', '/']) {
   test(`the console, the metrics and counts() agree on each state (${path})`, async (t) => {
-    const { ensemble, zk, recipes, scrape } = await scene(t)
-    const queue = queueOfKind(zk, path, { temporary })
+    const { ensemble, zk, recipes, scrape, page } = await scene(t)
+    const queue = new Queue(zk, path)
     await queue.put('dead', { id: 'dead', key: 'k' })
     await (await queue.takeLocked()).bury(new Error('no'))
-    const oldest = zk.existsSync((await queue.put('fails', { id: 'fails' })) ?? '')
+    await queue.put('fails', { id: 'fails' })
+    const oldest = await queue.get('fails')
     await ensemble.advance(20_000)
     for (const data of ['runs', 'behind', 'behind', 'behind']) await queue.put(data, { key: 'k' })
     await queue.put('later', { delay: HOUR_MS })
@@ -82,19 +83,18 @@ for (const [path, temporary] of [
     t.deepEqual(await queue.counts(), counts)
     const [report] = await recipes()
     t.like(report, { path, counts, holding: 2, waiting: 4, dead: 1 })
-    t.like(report?.holders, [{ data: 'fails', failures: 1 }, { failures: 0 }])
-    t.is(report?.waiters.length, 4)
-    const ageMs = zk.clock.wall() - (oldest?.ctime ?? NaN)
+    const ageMs = zk.clock.wall() - Number(oldest?.createdAt)
     t.is(report?.oldestAgeMs, ageMs, 'the item that awaits its retry is the oldest')
     t.deepEqual(figuresIn(await scrape(), path), { counts, seconds: ageMs / 1000 })
+    t.like(await page(path), { counts, oldestAgeMs: ageMs })
   })
 }
 
 test('the age of a delayed item begins when it is due, also if no process ends its delay', async (t) => {
   const { ensemble, zk, recipes, scrape } = await scene(t)
   const producer = await zk.replica.openSession()
-  const item = await new Queue(producer, '/jobs').put('a', { delay: 60_000 })
-  const dueAt = (producer.existsSync(item)?.ctime ?? NaN) + 60_000
+  await new Queue(producer, '/jobs').put('a', { id: 'a', delay: 60_000 })
+  const dueAt = Number((await new Queue(producer, '/jobs').get('a'))?.createdAt) + 60_000
   await producer.close()
   await ensemble.advance(5000)
   t.like(await recipes(), [{ counts: { ...NONE, delayed: 1 }, oldestAgeMs: undefined }])
@@ -106,45 +106,42 @@ test('the age of a delayed item begins when it is due, also if no process ends i
 })
 
 test('the console shows ids and keys as they were put, and no other recipe for them', async (t) => {
-  const { zk, recipes } = await scene(t)
+  const { zk, recipes, page } = await scene(t)
   const queue = new Queue(zk, '/jobs')
   const texts = ['', '.', 'a/b,c@d=e', '%2C', '😀\n', 'lock-0000000001', 'x'.repeat(65)]
   for (const text of texts) await queue.put('', { id: text, key: text })
   await (await queue.takeLocked()).bury(new Error('no'))
   await queue.takeLocked()
-  // The producer's keep-alive node is gone after a second, so the test keeps a copy.
-  const { children } = zk.getChildrenSync('/jobs/temporary')
-  const keepAlive = children.find((name) => name.startsWith('anchor-'))
-  await zk.create(`/jobs/temporary/${keepAlive}0`, '', { ephemeral: true })
-  const all = await recipes()
-  t.is(all.length, 1)
-  const items = all.flatMap((one) => [...(one.deadLetters ?? []), ...one.holders, ...one.waiters])
+  t.is((await recipes()).length, 1)
+  const pages = await Promise.all(['dead', 'running', 'waiting'].map((one) => page('/jobs', one)))
   t.deepEqual(
-    items.slice(0, -1).map(({ id, key }) => [id, key]),
-    texts.slice(0, -1).map((text) => [text, text]),
+    pages.flatMap(({ items }) => items.map(({ id, key }) => [id, key])),
+    texts.map((text) => [text, text]),
   )
-  t.regex(items.at(-1)?.id ?? '', /^%h[\w-]{43}$/)
 })
 
 test('the console retries a dead letter only while its id is free, and deletes it in any case', async (t) => {
-  const { zk, handler, recipes } = await scene(t, { write: true })
+  const { zk, handler, page } = await scene(t, { write: true })
   const queue = new Queue(zk, '/jobs')
   const idAndKey = { id: 'a/b-1', key: 'k,' }
   for (const data of ['first', 'second']) {
     await queue.put(data, idAndKey)
     await (await queue.takeLocked()).bury(new Error('no'))
   }
-  const [first = '', second = ''] = (await queue.deadLetters()).map(({ path }) => path)
-  const settle = (method: string, path: string): ReturnType<typeof ask> => {
-    const headers = { 'x-vivarium-write': '1' }
-    return ask(handler, `/api/dead-letter?path=${encodeURIComponent(path)}`, { method, headers })
+  const [second, first] = (await page('/jobs', 'dead')).items
+  const settle = (method: string, letter: typeof first): ReturnType<typeof ask> => {
+    const query = new URLSearchParams({ path: letter!.path, version: letter!.version }).toString()
+    return ask(handler, `/api/dead-letter?${query}`, {
+      method,
+      headers: { 'x-vivarium-write': '1' },
+    })
   }
   t.is((await settle('POST', first)).status, 200)
   const { status, body } = await settle('POST', second)
   t.is(status, 409)
   t.regex(body, /NODE_EXISTS.*another item with its id/)
   t.is((await settle('DELETE', second)).status, 200)
-  t.like(await recipes(), [{ counts: { ...NONE, waiting: 1 }, waiters: [idAndKey] }])
+  t.like(await page('/jobs'), { counts: { ...NONE, waiting: 1 }, items: [idAndKey] })
 })
 
 test('the metrics name queues only to a client that sends the token', async (t) => {
@@ -185,6 +182,74 @@ test('the metrics count the queues without a session and without a leader', asyn
   t.deepEqual(figuresIn(body, '/jobs').counts, { ...NONE, waiting: 1 })
   await ensemble.close()
   t.is((await ask(handler, '/metrics')).status, 200)
+})
+
+test('a long queue is counted alike with and without a session, also from its checkpoint', async (t) => {
+  const { ensemble, zk, scrape } = await scene(t)
+  const withoutSession = unlocked({ replica: zk.replica })
+  t.teardown(() => withoutSession.close())
+  const queue = new Queue(zk, '/jobs')
+  const put = (at: number): Promise<unknown> =>
+    queue.put('', { id: String(at).padEnd(1000), delay: at % 3 === 0 ? HOUR_MS : 0 })
+  await Promise.all(Array.from({ length: 1200 }, (_, at) => put(at)))
+  await ensemble.until(() =>
+    zk.getChildrenSync('/jobs/log').children.some((name) => name.includes('keys')),
+  )
+  await put(1201)
+  await (await queue.takeLocked()).bury(new Error('no'))
+  await queue.takeLocked()
+  const crashing = await zk.replica.openSession()
+  await new Queue(crashing, '/jobs').takeLocked()
+  await ensemble.expire(crashing)
+  const counts = { waiting: 799, running: 1, delayed: 400, dead: 1 }
+  t.deepEqual(await queue.counts(), counts)
+  t.deepEqual(figuresIn(await scrape(), '/jobs').counts, counts)
+  t.deepEqual(figuresIn((await ask(withoutSession, '/metrics')).body, '/jobs').counts, counts)
+  await zk.setACL('/jobs/log', [{ scheme: 'digest', id: 'other:x', perms: 31 }])
+  t.deepEqual(figuresIn(await scrape(), '/jobs').counts, counts)
+})
+
+test('looking at a queue creates no znode, and keeps none', async (t) => {
+  const { ensemble, zk, handler, page, scrape } = await scene(t, { write: true })
+  const queue = new Queue(zk, '/jobs')
+  await queue.put('', { id: 'a' })
+  await queue.cancel('a')
+  const headers = { 'x-vivarium-write': '1' }
+  for (let round = 0; round < 8; round++) {
+    await Promise.all([scrape(), page('/jobs'), page('/typo'), ask(handler, '/api/search?text=a')])
+    for (const route of ['item', 'dead-letter'])
+      await ask(handler, `/api/${route}?path=/typo%231&version=a`, { method: 'POST', headers })
+    t.is(zk.existsSync('/typo'), null)
+    await ensemble.advance(20_000)
+  }
+  t.deepEqual(zk.getChildrenSync('/').children, ['zookeeper'])
+})
+
+test('a damaged queue needs attention, and hides no other', async (t) => {
+  const { zk, handler, scrape } = await scene(t)
+  await zk.createPath('/bad/log/queue-batch-0000000001', '{')
+  await new Queue(zk, '/jobs').put('')
+  t.deepEqual(figuresIn(await scrape(), '/jobs').counts, { ...NONE, waiting: 1 })
+  const { queues } = JSON.parse((await ask(handler, '/api/overview')).body)
+  t.like(queues.rows, [{ path: '/bad', problems: ['unreadable'] }, { path: '/jobs' }])
+})
+
+test('a long list keeps its order, on the first page and on the last', async (t) => {
+  const { ensemble, zk, handler } = await scene(t)
+  const queue = new Queue(zk, '/jobs')
+  const jobs = Array.from({ length: 17_000 }, (_, at) => ({
+    id: String(at),
+    priority: (at * 7) % 5,
+  }))
+  await Promise.all(jobs.map((job) => queue.put('', { ...job, delay: 60_000 })))
+  await ensemble.advance(70_000)
+  t.like(await queue.counts(), { waiting: jobs.length, delayed: 0 })
+  const ids = jobs.toSorted((left, right) => left.priority - right.priority).map(({ id }) => id)
+  for (const offset of [0, 3390, 10_190, 16_975]) {
+    const { body } = await ask(handler, `/api/queue?path=/jobs&offset=${offset}`)
+    const { total, items } = JSON.parse(body) as QueueReport
+    t.deepEqual([total, items.map(({ id }) => id)], [ids.length, ids.slice(offset, offset + 25)])
+  }
 })
 
 test.serial('concurrent scrapes share one scan, which lets the event loop run', async (t) => {

@@ -3,6 +3,7 @@
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { Smallest } from '../../../lib/admin/console/smallest.js'
+import type { QueueReport } from '../../../lib/admin/console/queue-report.js'
 import type { RecipeReport, RecipesReport } from '../../../lib/admin/console/recipe-report.js'
 import { inSlices } from '../../../lib/admin/slices.js'
 import type { Session } from '../../../lib/index.js'
@@ -32,6 +33,7 @@ interface Scene {
   readonly two: Session
   /** Returns the report of the console in the first process. */
   readonly recipes: (query?: string) => Promise<RecipesReport>
+  readonly items: (path: string, state: string) => Promise<QueueReport['items']>
   /** Resolves with the report of the only recipe, once this many contenders wait. */
   readonly withWaiters: (waiting: number) => Promise<RecipeReport>
 }
@@ -55,7 +57,11 @@ async function scene(t: ExecutionContext): Promise<Scene> {
     }
     throw new Error(`there are never ${waiting} waiting`)
   }
-  return { one, two, recipes, withWaiters, advance: (ms) => three.advance(ms) }
+  const items: Scene['items'] = async (path, state) => {
+    const { body } = await ask(handler, `/api/queue?path=${path}&state=${state}`)
+    return (JSON.parse(body) as QueueReport).items
+  }
+  return { one, two, recipes, items, withWaiters, advance: (ms) => three.advance(ms) }
 }
 
 /** Marks waiting calls as handled, because they reject when the ensemble ends. */
@@ -154,7 +160,7 @@ test('the report of an election has the leader with its data, and the candidates
 })
 
 test('the report of a queue has the locked items, and the free ones in the order in which they are taken', async (t) => {
-  const { one, two, withWaiters } = await scene(t)
+  const { one, two, items, withWaiters } = await scene(t)
   const queue = new Queue(one, '/jobs')
   const delayed = await queue.put('delayed', { priority: 0, delay: 3_600_000 })
   const late = await new Queue(one, '/jobs').put('late', { priority: 500 })
@@ -162,11 +168,11 @@ test('the report of a queue has the locked items, and the free ones in the order
   await queue.put('first', { priority: 1 })
   await two.sync()
   const item = await new Queue(two, '/jobs').takeLocked()
-  const { kind, path, holding, holders, waiters } = await withWaiters(3)
+  const { kind, path, holding } = await withWaiters(3)
   t.deepEqual([kind, path, holding], ['queue', '/jobs', 1])
-  t.deepEqual([holders[0]?.token, holders[0]?.session], [item.token, two.id])
+  t.like(await items(path, 'running'), [{ path: item.path, member: 2 }])
   t.deepEqual(
-    waiters.map(({ znode }) => znode),
+    [...(await items(path, 'waiting')), ...(await items(path, 'delayed'))].map((each) => each.path),
     [next, late, delayed],
   )
   await item.done()
@@ -259,20 +265,18 @@ test('stores and the keys of rate limiters are counted', async (t) => {
 })
 
 test('items and dead letters have their data, and a dead letter can be retried once', async (t) => {
-  const { one, recipes } = await scene(t)
+  const { one, recipes, items } = await scene(t)
   const queue = new Queue(one, '/mails')
   for (const data of ['first', 'second']) {
     await queue.put(data)
     await (await queue.takeLocked()).bury(new Error(`no ${data} address`))
   }
-  const [found] = (await recipes()).recipes
-  t.like(found, {
-    kind: 'queue',
-    path: '/mails',
-    dead: 2,
-    deadLetters: [{ data: 'second', error: 'no second address', attempts: 1 }, { data: 'first' }],
-  })
-  const [second = '', first = ''] = found?.deadLetters?.map(({ znode }) => znode) ?? []
+  t.like((await recipes()).recipes, [{ kind: 'queue', path: '/mails', dead: 2 }])
+  const dead = await items('/mails', 'dead')
+  t.like(dead, [{ data: 'second', error: 'no second address', attempts: 1 }, { data: 'first' }])
+  const [second = '', first = ''] = dead.map(
+    ({ path, version }) => `${encodeURIComponent(path)}&version=${version}`,
+  )
   const [writer, reader] = [unlocked(one, { write: true }), unlocked(one)]
   t.teardown(() => [writer, reader].forEach((handler) => handler.close()))
   const settle = async (
@@ -295,18 +299,14 @@ test('items and dead letters have their data, and a dead letter can be retried o
     [await settle('POST', second), await settle('POST', second), await settle('DELETE', first)],
     [200, 404, 200],
   )
-  await queue.put('é'.repeat(1000))
+  await queue.put('é'.repeat(3000))
   await queue.put(Buffer.from([0xff]))
   await queue.takeLocked()
-  t.like((await recipes()).recipes, [
-    {
-      dead: undefined,
-      holders: [{ data: 'second' }],
-      waiters: [
-        { data: 'é'.repeat(200), bytes: 2000 },
-        { data: undefined, bytes: 1 },
-      ],
-    },
+  t.like((await recipes()).recipes, [{ dead: undefined, holding: 1, waiting: 2 }])
+  t.like(await items('/mails', 'running'), [{ data: 'second' }])
+  t.like(await items('/mails', 'waiting'), [
+    { data: 'é'.repeat(2000), bytes: 6000 },
+    { data: undefined, bytes: 1 },
   ])
 })
 

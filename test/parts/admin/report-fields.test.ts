@@ -31,7 +31,8 @@ test('the name, the owner and the data of a znode tell its recipe', (t) => {
     [`/shards/ab/members/member-${number}`, 1, 'shards /shards/ab'],
     ['/a/topic-messages', 0, 'topic /a'],
     ['/topic-messages', 0, 'topic /'],
-    ['/q/dead/item-x', 0, ''],
+    ['/q/log/owner-1a_2', 1, 'queue /q', ''],
+    ['/q/log/queue-compacting', 1, 'queue /q', ''],
     ['/zookeeper/vivarium-receipt-1a-0', 7, ''],
     ['/zookeeper/workers/%2Fqueues%2Fa%252F/7-1', 7, 'queue /queues/a%2F'],
   ]
@@ -137,6 +138,7 @@ test('each route refuses a wrong parameter with its limits', async (t) => {
       `the parameter 'action' must be one of pause, resume, retryAll, clear, not "x"`,
     ],
     ['POST item?path=/a', `"/a" is not the path of a queue's item`],
+    ['POST item?path=/a%231', "the parameter 'version' is missing"],
     ['POST dead-letter?path=/a', '"/a" is not the path of a dead letter'],
   ]
   for (const [line = '', message] of rows) t.is(await api(line), `400 BAD_ARGUMENTS: ${message}`)
@@ -265,21 +267,20 @@ test('a queue lacks a worker after 10 s in which its first item stays, unless it
   t.deepEqual(await page('limit=2&offset=3'), ['waiting', 3, 2, 'c'])
   t.deepEqual(await page('state=dead&offset=3'), ['dead', 0, 0])
   const {
-    items: [{ path }],
+    items: [{ path, version, createdAt }],
     total,
   } = await api('queue?path=/queues/q&id=a')
-  const { mzxid } = zk.existsSync(path)!
   t.is(total, 1)
-  t.deepEqual(await api(`deletion?path=/queues/q&state=waiting&until=${mzxid}`), {
+  t.deepEqual(await api(`deletion?path=/queues/q&state=waiting&until=${createdAt}`), {
     count: 1,
     errors: [],
     digests: '',
   })
-  for (const [until, isChanged] of [
-    [mzxid - 1, false],
-    [mzxid, true],
+  for (const [shown, isChanged] of [
+    ['other', false],
+    [version, true],
   ] as const)
-    t.deepEqual(await api(`DELETE item?path=${encodeURIComponent(path)}&until=${until}`), {
+    t.deepEqual(await api(`DELETE item?path=${encodeURIComponent(path)}&version=${shown}`), {
       path,
       isChanged,
     })
@@ -382,16 +383,4 @@ test('keys of stores and limits are counted and looked up, and a wrong path crea
   for (const path of ['/stores/s', '/none'])
     t.deepEqual(await api(`store?path=${path}&key=k`), { isFound: false })
   t.is(zk.existsSync('/none'), null)
-})
-
-test('each running job of a batch has its own token', async (t) => {
-  const { ensemble, zk, api } = await scene(t)
-  const queue = new Queue(zk, '/q')
-  for (let made = 0; made < 5; made++) await queue.put(String(made))
-  const tokens: number[] = []
-  const run = ({ token }: { token: number }): Promise<void> => new Promise(() => tokens.push(token))
-  queue.consume((_, item) => run(item), { concurrency: 5, attempts: 3 }).catch(() => undefined)
-  await ensemble.until(() => tokens.length === 5)
-  const { recipes } = await api('recipes?path=/q')
-  t.deepEqual(fieldOf('token', recipes[0].holders), tokens)
 })

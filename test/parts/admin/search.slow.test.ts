@@ -2,7 +2,6 @@
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import type { Session } from '../../../lib/index.js'
-import { shortName } from '../../../lib/app/api/short-name.js'
 import { escaped } from '../../../lib/core/base/brief.js'
 import { namedPath } from '../../../lib/recipes/common/named-paths.js'
 import { Queue, Store } from '../../../lib/recipes/index.js'
@@ -69,7 +68,7 @@ test('ids, keys, values and errors are found by the text that is shown', async (
     await (await byError!.takeLocked()).bury(new Error(text))
     const keys = new Store(zk, `/keys${at}`)
     await Promise.all([keys.set(text, 1), new Store(zk, `/values${at}`).set('k', { text })])
-    wanted.push(`/error${at}/dead/`, `/keys${at}/`, `/values${at}/`)
+    wanted.push(`/error${at}#`, `/keys${at}/`, `/values${at}/`)
     for (const shown of new Set(shownForms(text))) {
       const matches = (await get('search', { text: shown }))['matches'] as { path: string }[]
       const missed = wanted.filter((start) => !matches.some(({ path }) => path.startsWith(start!)))
@@ -78,8 +77,17 @@ test('ids, keys, values and errors are found by the text that is shown', async (
       t.like(await get('store', { path: keys.path, key: shown }), { isFound: true })
     }
   }
-  t.like(await get('queue', { path: '/id8', id: shortName(TEXTS[8]!, 0) }), { total: 1 })
   t.like(await get('search', { text: 'ann@example.org' }), { total: 0 })
+})
+
+test('a match names its job, and the data of a job that is gone is no match', async (t) => {
+  const { zk, get } = await consoleOf(t)
+  const queue = new Queue(zk, '/q')
+  const [, path] = await Promise.all([queue.put('needle 1', { id: 'a' }), queue.put('needle 2')])
+  await queue.cancel('a')
+  const matches = [{ path, job: { queue: '/q', number: 2 }, excerpt: ['', 'needle', ' 2'] }]
+  t.deepEqual(await get('search', { text: 'needle' }), { total: 1, matches })
+  t.like(await get('queue', { path: '/q', number: '2' }), { items: [{ data: 'needle 2' }] })
 })
 
 test('each filter finds a name as it was given', async (t) => {
@@ -108,6 +116,17 @@ test.serial(
       t.like(await get('search', { text }), { total: 1 }, text.slice(0, 50))
   },
 )
+
+test('the report of a znode says if a queue keeps its jobs there', async (t) => {
+  const { zk, get } = await consoleOf(t)
+  await new Queue(zk, '/q').put('a')
+  const [log, segment] = zk.getChildrenSync('/q').children.toSorted()
+  const part = (role: string): object => ({ queuePart: { queue: '/q', role } })
+  t.like(await get('znode', { path: `/q/${segment}` }), part('segment'))
+  t.like(await get('znode', { path: `/q/${log}` }), { children: [part('batch')] })
+  await zk.createPath(`/other/${segment}`)
+  t.like(await get('znode', { path: `/other/${segment}` }), { queuePart: undefined })
+})
 
 test('the report of a znode has its time to live, and says if it is a container', async (t) => {
   const zk = await (await world(t, { size: 1 })).join(1)

@@ -3,17 +3,15 @@
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { givenNameOf, recipeZnodeOf } from '../../../lib/admin/console/recipe-znodes.js'
-import { fetchExtras } from '../../../lib/admin/queue-extras.js'
+import { fetchExtras } from '../../../lib/admin/queue-figures.js'
 import { viewOf } from '../../../lib/app/view/gateway-sessions.js'
+import { Queue } from '../../../lib/recipes/index.js'
 import { insideOf } from '../../../lib/testing/ensemble.js'
 import { fieldOf, scene } from './console-scene.js'
 import type { Report } from './console-scene.js'
 
 const T = 1_800_000_000_000
 const HIDDEN = [{ perms: 31, scheme: 'digest', id: 'other:x' }]
-
-const item = (number: number, middle = '0100-'): string =>
-  `item-${middle}${String(number).padStart(10, '0')}`
 
 async function stored(t: ExecutionContext) {
   const { ensemble, zk, api } = await scene(t)
@@ -26,23 +24,23 @@ async function stored(t: ExecutionContext) {
   }
   const recipeAt = async (path: string): Promise<Report> =>
     (await api(`recipes?all=1&path=${encodeURIComponent(path)}`)).recipes[0]
-  return { zk, api, at, make, recipeAt }
+  const bury = async (queue: Queue, error: string, options = {}): Promise<void> => {
+    await queue.put('x', options)
+    await (await queue.takeLocked()).bury(new Error(error))
+  }
+  return { zk, api, at, make, recipeAt, bury }
 }
 
-test('the outcomes, timers and permits of a recipe are told from similar znodes of a program', async (t) => {
+test('the logs, timers and permits of a recipe are told from similar znodes of a program', async (t) => {
   const rows = {
-    '/q/completed/id=a,1.2': 'queue /q',
-    '/q/completed/170000000000.2': 'queue /q',
-    '/q/completed/1.170000000000': '',
-    '/q/completed/170000000000': '',
-    '/q/uncompleted/id=a,1.2': '',
-    [`/q/progress/${item(1)}@5`]: 'queue /q',
-    [`/q/progress/${item(1)}`]: '',
-    '/q/progress/a@5': '',
+    '/q/log/queue-batch-0000000001': 'queue /q',
+    '/log/queue-keys-1-0': 'queue /',
+    '/q/blog/queue-keys-1': '',
+    '/q/log/queue-1': '',
+    '/q/log/store-keys-1': 'store /q/log',
+    '/q/log/owner-ann': '',
     '/q/timers/a@5,1-2': 'queue /q',
     '/q/timers/a': '',
-    [`/items/${item(1)}`]: 'queue /',
-    [`/q/other/${item(1)}`]: '',
     '/store-keys-1': 'store /',
     '/a/store-front': '',
     '/zookeeper/permits/%2Fa%2Fb%252F': 'rateLimiter /a/b%2F',
@@ -55,7 +53,7 @@ test('the outcomes, timers and permits of a recipe are told from similar znodes 
   t.is(givenNameOf('/queues/100%'), undefined)
   const { zk, make } = await stored(t)
   const timers = [10_001, 10_000].map((ms) => [`/q/timers/a@${T - ms},1`, ''])
-  await make({ ...Object.fromEntries(timers), '/q/timers/a': '', '/q/completed/1.2': '' })
+  await make({ ...Object.fromEntries(timers), '/q/timers/a': '' })
   t.deepEqual(await fetchExtras(zk, '/q'), { schedules: 2, overdue: 1 })
 })
 
@@ -163,20 +161,18 @@ test('a store is counted at its newest checkpoint above 512 KiB, and is as full 
 })
 
 test('the overview has the 50 queues with the most problems, and then goes by their paths', async (t) => {
-  const { zk, api, make } = await stored(t)
+  const { zk, api, make, bury } = await stored(t)
   await zk.create('/queues')
   await Promise.all(Array.from({ length: 48 }, (_, n) => zk.create(`/queues/${57 - n}`)))
   await make({
     '/queues/10/other': '',
     '/other/queues/a': '',
-    '/y/locks/paused': '',
     [`/y/timers/a@1,1`]: '',
     [`/x/timers/a@1,1`]: '',
-    [`/z/dead/${item(1)}-1`]: '',
-    '/z/locks/paused': '',
-    '/locks/paused': '',
     '/schedules/none': '',
   })
+  await bury(new Queue(zk, '/z'), 'no')
+  for (const path of ['/y', '/z', '/']) await new Queue(zk, path).pause()
   const { queues, schedules } = await api('overview')
   const rows = queues.rows.map(({ path, problems }: Report) => [path, ...problems].join(' '))
   t.deepEqual(
@@ -188,20 +184,14 @@ test('the overview has the 50 queues with the most problems, and then goes by th
 })
 
 test('a timed pause ends by itself, and then neither it nor a blocked key hides a missing worker', async (t) => {
-  const { api, at, make } = await stored(t)
-  const keyed = (number: number, key: string): string =>
-    item(number, `0100-key=${key},1.${number},`)
-  await make({
-    '/timed/locks/paused-for': '20000',
-    [`/timed/items/${item(1)}`]: '',
-    // The marker of a key has its order, even if its item was created again later.
-    '/blocked/temporary/key=a,1.1,': '',
-    [`/blocked/items/${keyed(2, 'a')}`]: '',
-    [`/blocked/items/${item(1, '0100-after-90000-key=a,1.1,')}`]: '',
-    [`/free/items/${item(1, '0100-after-90000-key=a,1.1,')}`]: '',
-    [`/free/items/${keyed(2, 'b')}`]: '',
-    [`/free/items/${item(3, '0100-after-90000-key=b,1.3,')}`]: '',
-  })
+  const { zk, api, at } = await stored(t)
+  const [timed, blocked, free] = ['/timed', '/blocked', '/free'].map((path) => new Queue(zk, path))
+  await timed!.pause({ duration: 20_000 })
+  await timed!.put('')
+  for (const queue of [blocked!, free!]) await queue.put('', { key: 'a', delay: 90_000 })
+  await blocked!.put('', { key: 'a' })
+  await free!.put('', { key: 'b' })
+  await free!.put('', { key: 'b', delay: 90_000 })
   const problemsAt = async (ms: number): Promise<string[]> => {
     at(ms)
     return (await api('overview')).queues.rows.flatMap(({ path, problems }: Report) =>
@@ -214,9 +204,10 @@ test('a timed pause ends by itself, and then neither it nor a blocked key hides 
 })
 
 test('only a change of the item that is next shows progress, and only within two minutes', async (t) => {
-  const { zk, api, at, make } = await stored(t)
-  const names = [item(1, '0200-'), item(2), item(3), item(4), item(5), item(6, '0200-')]
-  await make(Object.fromEntries(names.map((name) => [`/q/items/${name}`, ''])))
+  const { zk, api, at } = await stored(t)
+  const queue = new Queue(zk, '/q')
+  for (const [id, priority] of [200, 100, 100, 100, 100, 200].entries())
+    await queue.put('', { id: String(id), priority })
   const rows = [
     [20_000, 5, true],
     [20_000, 0, true],
@@ -226,73 +217,57 @@ test('only a change of the item that is next shows progress, and only within two
   ] as const
   for (const [ms, taken, lacksWorker] of rows) {
     at(ms)
-    await zk.delete(`/q/items/${names[taken]}`)
+    await queue.cancel(String(taken))
     t.like(await api('queue?path=/q'), { lacksWorker }, `item ${taken}`)
   }
 })
 
-test('each item of a queue has its times, failures and error in both reports', async (t) => {
-  const { zk, api, at, make, recipeAt } = await stored(t)
-  const [failed, running, cancelled] = [item(1, '0100-id=f,'), item(2), item(3)]
-  const [late, soon] = [item(4, '0001-after-9000-'), item(5, '0100-after-5000-')]
-  const letter = `/q/dead/${item(6, '0100-id=d,key=k,1.1,')}-3`
+test('each item of a queue has its times, failures and error', async (t) => {
+  const { zk, api, at, recipeAt, bury } = await stored(t)
+  const queue = new Queue(zk, '/q')
   const error = 'e'.repeat(2001)
-  await make(
-    Object.fromEntries([failed, running, late, soon].map((name) => [`/q/items/${name}`, 'x'])),
-  )
+  await bury(queue, 'no', { id: 'd', key: 'k' })
+  await queue.put('x', { id: 'f' })
+  const path = await queue.put('x')
+  await queue.put('x', { id: 'cancelled' })
+  await queue.put('x', { priority: 1, delay: 9000 })
+  await queue.put('x', { delay: 5000 })
   at(100)
-  await zk.setData(`/q/items/${failed}`, 'x')
-  await make({
-    '/q/retries/delay-700-1-1!': '',
-    [`/q/retries/${failed}`]: JSON.stringify({ error }),
-    [`/q/locks/${running}!`]: '',
-    [`/q/locks/${cancelled}!`]: 'cancelled',
-    [letter]: 'x',
-    [`${letter}/failure`]: '{"error":7,"attempts":3}',
-  })
-  const data = { bytes: 1, data: 'x' }
-  const entry = (name: string, fields: object, znode = `/q/items/${name}`): object => {
-    const { czxid: token, ctime: since } = zk.existsSync(znode)!
-    const part = znode.includes('/locks/') ? { session: zk.id, member: 1 } : { role: 'item' }
-    const own = { item: `/q/items/${name}`, failures: 0, ...data }
-    return { znode, ...part, token, since, ...own, ...fields }
-  }
+  const stop = new AbortController()
+  const fail = (): Promise<never> => (stop.abort(), Promise.reject(new Error(error)))
+  const options = { retryDelay: 700, signal: stop.signal, onError: () => undefined }
+  await Promise.allSettled([queue.consume(fail, options)])
+  for (let count = 0; count < 2; count++) await queue.takeLocked()
+  await queue.cancel('cancelled', { running: true })
   t.deepEqual(await recipeAt('/q'), {
     kind: 'queue',
     path: '/q',
     holding: 2,
     waiting: 2,
-    holders: [
-      entry(failed, { id: 'f', failures: 1, error: error.slice(1), dueAt: T + 800 }),
-      entry(running, {}, `/q/locks/${running}`),
-    ],
-    waiters: [entry(soon, { dueAt: T + 5000 }), entry(late, { dueAt: T + 9000 })],
+    holders: [],
+    waiters: [],
     counts: { waiting: 0, running: 1, delayed: 3, dead: 1 },
     oldestAgeMs: 100,
     dead: 1,
-    deadLetters: [{ znode: letter, since: T + 100, attempts: 3, id: 'd', key: 'k', ...data }],
   })
-  const common = { priority: 100, createdAt: T, ...data }
-  t.deepEqual((await api('queue?path=/q&state=running')).items, [
-    {
-      ...common,
-      path: `/q/items/${running}`,
-      state: 'running',
-      attempts: 0,
-      startedAt: T + 100,
-      member: 1,
-    },
-  ])
+  const common = { priority: 100, createdAt: T, bytes: 1, data: 'x' }
+  const { items } = await api('queue?path=/q&state=running')
+  const running = { path, state: 'running', attempts: 0, startedAt: T + 100, member: 1 }
+  t.deepEqual(items, [{ ...common, ...running, version: items[0].version }])
   t.like(await api('queue?path=/q&state=delayed'), {
     retrying: 1,
     groups: undefined,
-    items: [{ ...common, id: 'f', attempts: 1, error, failedAt: T + 100, dueAt: T + 800 }],
+    items: [
+      { ...common, id: 'f', attempts: 1, error, failedAt: T + 100, dueAt: T + 800 },
+      { dueAt: T + 5000 },
+      { dueAt: T + 9000 },
+    ],
   })
   t.like(await api('queue?path=/q'), {
-    items: [{ error: undefined }],
-    groups: [{ error: '', count: 1 }],
+    items: [{ ...common, id: 'd', key: 'k', attempts: 1, error: 'no', failedAt: T }],
+    groups: [{ error: 'no', count: 1 }],
   })
-  for (const query of ['id=none', 'group=none'])
+  for (const query of ['id=none', 'id=cancelled', 'number=99', 'group=none'])
     t.like(await api(`queue?path=/q&${query}`), { total: 0 })
   const { count, errors } = await api('deletion?path=/q&state=delayed')
   t.deepEqual([count, fieldOf('error', errors)], [3, [error]])
@@ -301,8 +276,8 @@ test('each item of a queue has its times, failures and error in both reports', a
 })
 
 test('the plot of dead letters has steps of whole seconds, minutes, hours or days', async (t) => {
-  const { api, at, make } = await stored(t)
-  await make({ [`/q/dead/${item(1)}-1`]: '' })
+  const { zk, api, at, bury } = await stored(t)
+  await bury(new Queue(zk, '/q'), 'no')
   const [minute, hour, day] = [60_000, 3_600_000, 86_400_000]
   for (const [ageMs, stepMs, bucket] of [
     [-5000, 1000, 59],

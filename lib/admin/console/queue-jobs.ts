@@ -1,0 +1,38 @@
+/** Opens a queue for the console, and reads the errors of its jobs. */
+import type { Session } from '../../app/session/session.js'
+import { errorOf } from '../../recipes/queue/listing.js'
+import type { Found } from '../../recipes/queue/listing.js'
+import { parseNote } from '../../recipes/queue/stored/notes.js'
+import { OpenQueue } from '../../recipes/queue/stored/open-queue.js'
+import { inSlices } from '../slices.js'
+
+/** The segments of this many jobs are in memory at once. */
+const PAGE_SIZE = 50
+
+/** @throws If the path is invalid, or if the session may not read it. */
+export function openQueue(session: Session, path: string): OpenQueue {
+  session.existsSync(path)
+  return OpenQueue.of(session, path)
+}
+
+/** Visits a long list page by page, and lets the event loop run in between. */
+export function inPages<T>(all: readonly T[], visit: (page: T[]) => Promise<void>): Promise<void> {
+  const starts = Array.from(
+    { length: Math.ceil(all.length / PAGE_SIZE) },
+    (_, at) => at * PAGE_SIZE,
+  )
+  return inSlices(starts, (start) => visit(all.slice(start, start + PAGE_SIZE)), 1)
+}
+
+/** Unlike `fetchListed`, this reads no values. */
+export function forEachError(
+  { segments }: OpenQueue,
+  all: readonly Found[],
+  visit: (found: Found, error: string | undefined) => void,
+): Promise<void> {
+  return inPages(all, async (page) => {
+    const notes = await segments.read(page.map(({ job }) => job.note))
+    for (const [at, found] of page.entries())
+      visit(found, errorOf(found.state, parseNote(notes[at])))
+  })
+}

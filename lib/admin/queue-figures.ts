@@ -1,0 +1,139 @@
+/** The figures of one queue, for the console, the metrics and the command. */
+import type { Coordinator } from '../app/session/coordinator.js'
+import { joinPath } from '../core/protocol/path.js'
+import { fetchChildren } from '../recipes/common/reads.js'
+import type { QueueCounts } from '../recipes/queue/listed-item.js'
+import { countsOf, stateOf } from '../recipes/queue/listing.js'
+import { TIMERS, parseTimer } from '../recipes/queue/schedules/schedule-format.js'
+import type { OpenQueue } from '../recipes/queue/stored/open-queue.js'
+import { countWorkers } from '../recipes/queue/stored/worker-format.js'
+import { byPlace } from '../recipes/queue/table/job-order.js'
+import type { JobTable } from '../recipes/queue/table/job-table.js'
+import type { Job } from '../recipes/queue/table/job.js'
+import { isGone } from '../recipes/queue/working/owners.js'
+import { inSlices } from './slices.js'
+
+/** A schedule is overdue if it has put no job this long after its time. */
+const OVERDUE_MS = 10_000
+/** A session keeps its copy of a queue at least this long after a scrape, for the next one. */
+export const SCRAPE_INTERVAL_MS_MAX = 330_000
+
+/** A queue without such data lacks the fields, and so do its reports and metrics. */
+export interface QueueExtras {
+  /** The number of running calls of `work`, as far as they are shown. */
+  workers?: number
+  /** The number of completed jobs that are kept. */
+  completed?: number
+  /** The number of stored schedules, and of those among them that are overdue. */
+  schedules?: number
+  overdue?: number
+}
+
+export interface QueueFigures extends QueueExtras {
+  readonly path: string
+  readonly counts: QueueCounts
+  /**
+   * The time since the oldest item became due, among the items that wait, run or await a retry.
+   * Missing if there is no such item.
+   */
+  readonly oldestAgeMs?: number | undefined
+}
+
+/** What one pass over the jobs of a queue finds. */
+export interface Survey {
+  readonly figures: QueueFigures
+  readonly isPaused: boolean
+  /** The number of delayed jobs that have failed or crashed. */
+  readonly retrying: number
+  /** The greatest `changeTimeOf` of the jobs. */
+  readonly lastChangeAt: number
+  /** Of the jobs that a worker could take: the first one, and the longest wait. */
+  readonly next: Job | undefined
+  readonly availableMs: number
+  /** True if a worker holds a job, even one that is cancelled. */
+  readonly isBusy: boolean
+}
+
+/** Returns when the job was last put, replaced, failed or ended, by the leader's wall clock. */
+export function changeTimeOf({ createdAt, changedAt }: Job): number {
+  return Math.max(createdAt, changedAt)
+}
+
+/** Resolves with the table as of a replica's local state. It needs no leader. */
+export async function localTableOf({ copy }: OpenQueue): Promise<JobTable> {
+  copy.checkAccess()
+  await copy.catchUp()
+  return copy.read()
+}
+
+/** The counts are those of `counts()`, so they show one moment. */
+export async function surveyQueue(queue: OpenQueue, table: JobTable): Promise<Survey> {
+  const { path, copy, log } = queue
+  const counts = await countsOf(queue, table)
+  const survey = await surveyTable(path, table, copy.now(), (owner) => isGone(log, owner))
+  return { ...survey, figures: { ...survey.figures, counts } }
+}
+
+/** @param now On the scale of the table's time. */
+export async function surveyTable(
+  path: string,
+  table: JobTable,
+  now: number,
+  isOwnerGone: (owner: string) => boolean,
+): Promise<Survey> {
+  const tally = { waiting: 0, running: 0, delayed: 0, dead: 0, completed: 0 }
+  let [oldestAt, availableAt, lastChangeAt, retrying, isBusy] = [Infinity, Infinity, 0, 0, false]
+  let next: Job | undefined
+  await inSlices(table.jobs.values(), (job) => {
+    const state = stateOf(job, now, isOwnerGone)
+    isBusy ||= job.run !== undefined && !isOwnerGone(job.run.owner)
+    if (state === undefined) return
+    tally[state] += 1
+    lastChangeAt = Math.max(lastChangeAt, changeTimeOf(job))
+    if (state === 'dead' || state === 'completed') return
+    oldestAt = Math.min(oldestAt, state === 'delayed' ? job.queuedAt : Math.min(job.queuedAt, now))
+    if (state === 'delayed' && job.failures + job.crashes > 0) retrying += 1
+    if (state !== 'waiting' || job.previous !== undefined) return
+    availableAt = Math.min(availableAt, job.dueAt)
+    if (next === undefined || byPlace(job, next) < 0) next = job
+  })
+  const { completed, ...counts } = tally
+  const oldestAgeMs = oldestAt <= now ? now - oldestAt : undefined
+  return {
+    figures: { path, counts, oldestAgeMs, ...(completed > 0 && { completed }) },
+    isPaused: table.pausedUntil > now,
+    retrying,
+    lastChangeAt,
+    next,
+    availableMs: now - availableAt,
+    isBusy,
+  }
+}
+
+/** False if the queue stores nothing and has no worker. */
+export function isInUse({ counts, workers, completed, schedules }: QueueFigures): boolean {
+  return [...Object.values(counts), workers, completed, schedules].some(Boolean)
+}
+
+export function isOverdue(lateMs: number): boolean {
+  return lateMs > OVERDUE_MS
+}
+
+export function countTimer(extras: QueueExtras, name: string, now: number): void {
+  const timer = parseTimer(name)
+  if (timer === undefined) return
+  extras.schedules = (extras.schedules ?? 0) + 1
+  extras.overdue = (extras.overdue ?? 0) + Number(isOverdue(now - timer.nextAt))
+}
+
+/** Counts the workers and the schedules. */
+export async function fetchExtras(session: Coordinator, queue: string): Promise<QueueExtras> {
+  const now = session.clock.wall()
+  const [workers, timers] = await Promise.all([
+    countWorkers(session, queue),
+    fetchChildren(session, joinPath(queue, TIMERS)),
+  ])
+  const extras = workers > 0 ? { workers } : {}
+  for (const name of timers) countTimer(extras, name, now)
+  return extras
+}
