@@ -15,6 +15,8 @@ import { inSlices } from './slices.js'
 
 /** A schedule is overdue if it has put no job this long after its time. */
 const OVERDUE_MS = 10_000
+/** A conversion continues after this timeout. */
+const CONVERSION_WAIT_MS = 3000
 /** A session keeps its copy of a queue at least this long after a scrape, for the next one. */
 export const SCRAPE_INTERVAL_MS_MAX = 330_000
 
@@ -59,11 +61,14 @@ export function changeTimeOf({ createdAt, changedAt }: Job): number {
   return Math.max(createdAt, changedAt)
 }
 
-/** Resolves with the table as of a replica's local state. It needs no leader. */
-export async function localTableOf({ copy }: OpenQueue): Promise<JobTable> {
-  copy.checkAccess()
-  await copy.catchUp()
-  return copy.read()
+/**
+ * Resolves with the table as of a replica's local state. It needs a leader only to convert the jobs
+ * of an earlier release.
+ */
+export async function localTableOf(queue: OpenQueue): Promise<JobTable> {
+  queue.copy.checkAccess()
+  await queue.copy.catchUp()
+  return queue.table ?? queue.fetch((table) => table, { timeout: CONVERSION_WAIT_MS })
 }
 
 /** The counts are those of `counts()`, so they show one moment. */

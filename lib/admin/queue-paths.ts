@@ -5,6 +5,7 @@
 import type { WholeState } from '../app/view/whole-state.js'
 import { joinPath, nameOf, parentOf } from '../core/protocol/path.js'
 import { parseZnodeName } from '../recipes/log/log-znodes.js'
+import { roleOf } from '../recipes/queue/migration/old-format.js'
 import {
   SCHEDULES,
   TIMERS,
@@ -29,7 +30,8 @@ export function queueOf(path: string, data: Uint8Array | undefined): string | un
     logPartOf(path)?.queue ??
     queueOfTimer(path) ??
     queueOfWorker(path) ??
-    queueOfSchedule(path, data)
+    queueOfSchedule(path, data) ??
+    queueToConvert(path)
   )
 }
 
@@ -52,6 +54,19 @@ export function queueOfSchedule(path: string, data: Uint8Array | undefined): str
 /** @returns `undefined` unless the path is that of a completed job of an earlier release. */
 export function queueOfCompleted(path: string): string | undefined {
   return queueAbove(path, 'completed', (name) => /^(?:id=[^,@]+,\d+|\d{12,})\.\d+$/.test(name))
+}
+
+/**
+ * Returns the queue if the znode has the format of an earlier release. Opening that queue deletes
+ * the znode, so names that a program may use too, such as `locks/paused`, count only in `queues`.
+ */
+export function queueToConvert(path: string): string | undefined {
+  if (!path.includes('/item-') && !path.includes('/queues/')) return undefined
+  const [folder, name] = [parentOf(path), nameOf(path)]
+  const role = roleOf(nameOf(folder), name)
+  if (role === undefined || role === 'record') return undefined
+  const queue = parentOf(folder)
+  return name.startsWith('item-') || nameOf(parentOf(queue)) === 'queues' ? queue : undefined
 }
 
 function logPartOf(path: string): QueuePart | undefined {

@@ -26,7 +26,7 @@ import { JobTable } from '../recipes/queue/table/job-table.js'
 import { SCRAPE_INTERVAL_MS_MAX, countTimer, localTableOf } from './queue-figures.js'
 import { surveyQueue, surveyTable } from './queue-figures.js'
 import type { QueueExtras, Survey } from './queue-figures.js'
-import { LOG, queueOf, queueOfTimer } from './queue-paths.js'
+import { LOG, queueOf, queueOfTimer, queueToConvert } from './queue-paths.js'
 import { inSlices } from './slices.js'
 
 /** The table of such a log is built within a few ms. */
@@ -35,6 +35,7 @@ const SHORT_LOG_BYTES = 128 * 1024
 interface Found {
   readonly extras: QueueExtras
   logBytes: number
+  needsConversion?: true
 }
 
 /** By the stat of the log, which is another object after each change of its children. */
@@ -66,20 +67,22 @@ export class TreeQueues {
     const name = parseZnodeName(nameOf(path))
     if (queueOfWorker(path) !== undefined) extras.workers = (extras.workers ?? 0) + 1
     else if (queueOfTimer(path) !== undefined) countTimer(extras, nameOf(path), this.#wall())
+    else if (queueToConvert(path) !== undefined) found.needsConversion = true
     // Only a session's copy knows the order of batches without sequence numbers.
     else if (name) found.logBytes += name.position < ZXID_POSITIONS ? (data?.length ?? 0) : Infinity
   }
 
-  /** Resolves with `undefined` if the znodes are damaged, or of a later release. */
+  /** Resolves with `undefined` if the znodes are damaged, or are not converted yet. */
   async survey(path: string): Promise<Survey | undefined> {
-    const { extras, logBytes = 0 } = this.#found.get(path) ?? {}
+    const { extras, logBytes = 0, needsConversion } = this.#found.get(path) ?? {}
+    if (needsConversion && this.#session?.state !== 'connected') return undefined
     try {
-      const survey =
-        (logBytes > SHORT_LOG_BYTES ? await this.#surveyCopy(path) : undefined) ??
-        (await this.#surveyTree(path))
-      return { ...survey, figures: { ...survey.figures, ...extras } }
+      let survey: Survey | undefined
+      if (needsConversion || logBytes > SHORT_LOG_BYTES) survey = await this.#surveyCopy(path)
+      if (!needsConversion) survey ??= await this.#surveyTree(path)
+      return survey && { ...survey, figures: { ...survey.figures, ...extras } }
     } catch (error) {
-      return ignore(error, 'read the jobs of a queue', 'BAD_DATA', 'QUOTA_EXCEEDED')
+      return ignore(error, 'read the jobs of a queue', 'BAD_DATA', 'QUOTA_EXCEEDED', 'NOT_EMPTY')
     }
   }
 
@@ -91,7 +94,7 @@ export class TreeQueues {
       queue.unusedMs = SCRAPE_INTERVAL_MS_MAX
       return await surveyQueue(queue, await localTableOf(queue))
     } catch (error) {
-      return ignore(error, 'read a queue through a session', READ_REFUSED)
+      return ignore(error, 'read a queue through a session', READ_REFUSED, 'TimeoutError')
     }
   }
 

@@ -102,6 +102,8 @@ export function recipeZnodeOf(path: string, znode: ZnodeEntry): RecipeZnode | un
   if (queue !== undefined) return { kind: 'queue', path: queue }
   // A client's receipts (lib/client/session/receipts.ts) look like simple locks.
   if (znode.owner !== 0 && path.includes('/vivarium-receipt-')) return undefined
+  // The records of workers (recipes/queue/working/suspects.ts) look like barriers.
+  if (path.startsWith('/zookeeper/crashes/')) return undefined
   const slash = path.lastIndexOf('/')
   if (path.startsWith('store-', slash + 1) || path.startsWith('limits-', slash + 1)) {
     const kind = parseZnodeName(path.slice(slash + 1))?.kind

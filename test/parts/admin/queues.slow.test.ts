@@ -224,6 +224,20 @@ test('looking at a queue creates no znode, and keeps none', async (t) => {
   t.is(zk.existsSync('/jobs/log'), null)
 })
 
+test('a queue of an earlier release is found, and similar znodes of a program stay', async (t) => {
+  const { zk, scrape } = await scene(t)
+  const own = ['/app/locks/paused', '/app/completed/1700000000000.1']
+  const old = ['/jobs/items/item-0100-0000000001', '/queues/a/completed/id=a,1.2']
+  for (const path of [...own, ...old]) await zk.createPath(path, '{}\n')
+  const body = await scrape()
+  t.deepEqual(figuresIn(body, '/jobs').counts, { ...NONE, waiting: 1 })
+  t.regex(body, /^vivarium_queue_completed_jobs{queue="\/queues\/a"} 1$/m)
+  t.deepEqual(
+    [...own, ...old].filter((path) => zk.existsSync(path)),
+    own,
+  )
+})
+
 test('a damaged queue needs attention, and hides no other', async (t) => {
   const { zk, handler, scrape } = await scene(t)
   await zk.createPath('/bad/log/queue-batch-0000000001', '{')

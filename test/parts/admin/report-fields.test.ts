@@ -32,6 +32,7 @@ test('the name, the owner and the data of a znode tell its recipe', (t) => {
     ['/a/topic-messages', 0, 'topic /a'],
     ['/topic-messages', 0, 'topic /'],
     ['/q/log/owner-1a_2', 1, 'queue /q', ''],
+    ['/zookeeper/crashes/%hq/1a_2/alive', 1, '', ''],
     ['/q/log/queue-compacting', 1, 'queue /q', ''],
     ['/zookeeper/vivarium-receipt-1a-0', 7, ''],
     ['/zookeeper/workers/%2Fqueues%2Fa%252F/7-1', 7, 'queue /queues/a%2F'],
