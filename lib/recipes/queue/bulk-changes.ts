@@ -1,5 +1,8 @@
 /** Changes many jobs in batches: `retryAll` and `clear`. */
+import { codeOf } from '../../core/base/kind.js'
+import { outcomeUnknown } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
+import { isUnanswered } from '../common/call-lifecycle.js'
 import type { CallLimits, TimeoutOptions } from '../common/timeouts.js'
 import type { ListedItem } from './listed-item.js'
 import { fetchListed, scan } from './listing.js'
@@ -47,10 +50,18 @@ export async function changeEach(
   // The queue may close while a filter waits.
   const open = (): OpenQueue => OpenQueue.of(session, path)
   let count = 0
+  // A `TimeoutError`, or the reason of an abort, would promise that the call has written nothing.
+  const onError = (error: unknown): never => {
+    if (count === 0 || !(isUnanswered(error) || error === limits.signal?.reason)) throw error
+    if (codeOf(error) === 'OUTCOME_UNKNOWN') throw error
+    throw outcomeUnknown('it was aborted, and may have changed some of the items', error)
+  }
   for (let at = 0; at < all.length; at += BATCH_MAX) {
     let batch = all.slice(at, at + BATCH_MAX)
     if (filter !== undefined) {
-      const listed = await open().fetch(() => fetchListed(open(), batch), limits)
+      const listed = await open()
+        .fetch(() => fetchListed(open(), batch), limits)
+        .catch(onError)
       const verdicts = await Promise.all(
         listed.map(async (item) => item !== undefined && filter(item)),
       )
@@ -59,7 +70,7 @@ export async function changeEach(
     for (const { job } of batch) freeIfOrphan(open(), job)
     const { writes } = open()
     const writing = batch.map((found) => writes.submit(commandOf(found), undefined, limits).result)
-    count += (await Promise.all(writing)).filter((result) => result === true).length
+    count += (await Promise.all(writing).catch(onError)).filter((result) => result === true).length
     onProgress?.(Math.min(at + BATCH_MAX, all.length), all.length)
   }
   return count
