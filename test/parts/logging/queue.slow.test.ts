@@ -48,8 +48,7 @@ for (const kind of ['replica', 'client']) {
     await remote.takeLocked()
     queue.consume(() => undefined).catch(() => undefined)
     await world.advance(500)
-    const state = kind === 'client' ? 'is locked by a consumer' : 'is locked by session '
-    once(t, lines, `job 'b' waits for its key 'k', held by job 'a', which ${state}`)
+    once(t, lines, "job 'b' waits for its key 'k', held by job 'a', which is running since")
   })
 
   test.serial(`a queue logs delays, pauses and a consumer's limits (${kind})`, async (t) => {

@@ -18,6 +18,7 @@ import { useReserve } from '../../log/log-znodes.js'
 import type { ReadableLog } from '../../log/log-znodes.js'
 import { VERSION } from '../table/commands.js'
 import type { Command, Header, Put, Replace, Result } from '../table/commands.js'
+import { log as debugLog } from './debug-log.js'
 import type { JobCopy } from './job-copy.js'
 import type { QueueSpace } from './queue-space.js'
 import {
@@ -31,6 +32,7 @@ import {
 import type { Refusal } from './refused-batches.js'
 import { segmentPath } from './segments.js'
 import type { Room } from './table-limit.js'
+import { logWrite } from './write-log.js'
 
 /** A worker copies a whole segment to read one value of it. */
 const BATCH_BYTES_MAX = 128 * 1024
@@ -134,6 +136,7 @@ export class JobWrites extends LogWrites<JobWrite, Result> {
       this.#copy.loadLocally(),
     )
     const write = new JobWrite(answer, command, payload)
+    if (debugLog.isEnabled) logWrite(this.#target, this.#copy.table, write)
     if (limits.signal?.aborted === true) answer.rejectQuietly(limits.signal.reason)
     else if (failure !== undefined) answer.rejectQuietly(failure)
     else this.enqueue(write)
@@ -152,7 +155,8 @@ export class JobWrites extends LogWrites<JobWrite, Result> {
   /** For a command whose failure needs no handling, because its need is found again. */
   send(command: Command, payload?: Payload): Promise<Result> {
     // A session that is closing gets no second try.
-    if (command[0] === 'leave') return handled(this.sendWith(useReserve(this.log), command))
+    if (command[0] === 'leave' || command[0] === 'excuse')
+      return handled(this.sendWith(useReserve(this.log), command))
     return handled(this.submit(command, payload).result)
   }
 
@@ -160,6 +164,7 @@ export class JobWrites extends LogWrites<JobWrite, Result> {
   async sendAhead(command: Command): Promise<Result> {
     const write = new JobWrite(new BatchedCall(this.#target, {}, this.onDrop), command, undefined)
     const result = handled(write.result)
+    if (debugLog.isEnabled) logWrite(this.#target, this.#copy.table, write)
     await this.sendBatch([write], true, (calls, error) => this.refuse(calls, error))
     return result
   }

@@ -46,7 +46,7 @@ export interface QueueListener {
   /** Called in a microtask after batches were applied, after a load, and periodically. */
   onUpdate(): void
   /** Called while a batch is applied, so it must not read the table. */
-  onChange?(job: Job): void
+  readonly onChange?: ((job: Job) => void) | undefined
   /** True while the listener waits for what other processes write. */
   readonly isWaiting: boolean
 }

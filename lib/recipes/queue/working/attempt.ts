@@ -5,10 +5,12 @@
 import { ZooKeeperError } from '../../../core/protocol/zookeeper-error.js'
 import { CallerContext } from '../../../app/api/caller-context.js'
 import { handledElsewhere } from '../../../app/api/ignored-errors.js'
+import { errorName } from '../../../app/api/log.js'
 import { refusalError } from '../../../app/api/refusal.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import type { TimerHandle } from '../../../app/session/lifecycle/port.js'
 import { keepMsOf } from '../../common/ownership.js'
+import { logJob } from '../stored/debug-log.js'
 import type { JobWrite } from '../stored/job-writes.js'
 import type { OpenQueue } from '../stored/open-queue.js'
 import type { Command } from '../table/commands.js'
@@ -111,6 +113,7 @@ export class Attempt {
   }
 
   interrupt(reason: unknown): void {
+    logJob(this.holder.queue, this.job, 'is told to stop: %s', errorName(reason))
     this.interruption ??= reason
     this.#context?.run(() => this.#stopping?.abort(reason))
   }
@@ -138,6 +141,13 @@ export class Attempt {
     this.#state = 'lost'
     this.hasLapsed = !session.alive
     this.wasBlocked = this.hasLapsed && session.scope.wasBlocked
+    const cause = this.hasLapsed ? 'the session has ended or is cut off' : 'its run has ended'
+    logJob(
+      this.holder.queue,
+      this.job,
+      'is lost: %s',
+      this.wasBlocked ? 'the thread was blocked' : cause,
+    )
     this.#lossReason = session.endReason ?? lossOf(this.path, isGone && session.alive)
     if (!this.#isBusy || isGone || session.endReason !== undefined) this.#finish()
     else this.#keepTimer = session.clock.setTimer(keepMsOf(session), () => this.#finish())

@@ -7,6 +7,7 @@
  * have had time to finish. The worker that takes it next decides.
  */
 import { dateOf } from '../../common/date.js'
+import { logJob } from '../stored/debug-log.js'
 import { failureNote } from '../stored/notes.js'
 import { bytesOf } from './attempt.js'
 import type { Attempt } from './attempt.js'
@@ -51,11 +52,15 @@ export async function judge(attempt: Attempt, deaths: number): Promise<Verdict |
   if (!attempt.isHeld) return undefined
   const next = afterCrash({ count, hasOtherSuspects, seed: createdAt + number }, deaths)
   const note = failureNote(reason)
-  if (next === 'dead')
+  if (next === 'dead') {
+    logJob(holder.queue, job, 'is given up: %s', reason)
     return (await attempt.bury(note)) ? { error: new Error(reason), isDead: true } : undefined
+  }
 
   const isOpen = count >= deaths && (stage === 'new' || isPending)
   const waitMs = isOpen ? Math.max(OPEN_MS_MIN, 2 * holder.session.timeout) : Math.ceil(next)
+  const until = isOpen ? 'until the other suspects have had time to finish' : `for ${waitMs} ms`
+  logJob(holder.queue, job, 'backs off %s: %s', until, reason)
   const write = attempt.end(['backOff', bytesOf(note), number, run.id, waitMs, isOpen], note)
   if ((await write.result) !== true) return undefined
   const { jobs, shiftMs } = holder.queue.copy.table

@@ -19,6 +19,7 @@ import { supervision } from '../../../app/session/lifecycle/supervision.js'
 import { Users, perPath } from '../../common/per-path.js'
 import { onAliveChange } from '../../common/session-lifecycle.js'
 import { useReserve } from '../../log/log-znodes.js'
+import { log } from '../stored/debug-log.js'
 import type { JobWrite } from '../stored/job-writes.js'
 import { failureNote } from '../stored/notes.js'
 import type { OpenQueue, QueueListener } from '../stored/open-queue.js'
@@ -29,6 +30,7 @@ import { Attempt } from './attempt.js'
 import type { Holder } from './attempt.js'
 import { Contention } from './contention.js'
 import { OrphanSweep, createOwner, deleteOwner, forgetOwner, isGone } from './owners.js'
+import { WaitLog } from './wait-log.js'
 
 /** With more in one `take`, one process would get all jobs of a short queue. */
 const WANTED_MAX = 100
@@ -59,6 +61,8 @@ export class Dispatcher implements Holder, QueueListener {
   readonly session: Coordinator
   readonly queue: OpenQueue
   isWaiting = false
+  readonly onChange: ((job: Job) => void) | undefined
+  readonly #waitLog: WaitLog | undefined
   readonly #isConsumer: boolean
   readonly #sweep: OrphanSweep
   readonly #users: Users
@@ -94,7 +98,9 @@ export class Dispatcher implements Holder, QueueListener {
     this.session = session
     this.queue = queue
     this.#isConsumer = isConsumer
-    this.#sweep = new OrphanSweep(session, queue, isConsumer)
+    this.#sweep = new OrphanSweep(session, queue, isConsumer, () => this.request())
+    this.#waitLog = isConsumer && log.isEnabled ? new WaitLog(queue) : undefined
+    this.onChange = this.#waitLog?.onChange
     this.#contention = session.hasWholeTree ? undefined : new Contention(session)
     const stops = [forget, queue.listen(this), onAliveChange(session, this.#onAliveChange)]
     this.#users = new Users(session, () => {
@@ -170,6 +176,7 @@ export class Dispatcher implements Holder, QueueListener {
     this.#setTimer(nextAt)
     this.isWaiting = wants && !this.#isTaking
     this.queue.updateUrgency()
+    if (!this.#isTaking) this.#waitLog?.flush()
   }
 
   onEnding(attempt: Attempt, command: Command): void {
@@ -188,7 +195,7 @@ export class Dispatcher implements Holder, QueueListener {
   }
 
   get #wanted(): number {
-    if (this.#returning.size > 0) return 0
+    if (this.#returning.size > 0 || this.#sweep.isFreeing) return 0
     let wanted = 0
     for (const { capacity } of this.#receivers) wanted += Math.max(capacity, 0)
     return Math.min(wanted, WANTED_MAX)
@@ -428,7 +435,7 @@ export class Dispatcher implements Holder, QueueListener {
       void handled(writes.sendWith(useReserve(log), attempt.completion(undefined)))
     }
     if (this.#owner !== undefined && supervision()?.blamesJobs !== true) {
-      if (this.#isTaking || this.#attempts.size > 0) this.#tell('excuse')
+      if (this.#isConsumer && (this.#isTaking || this.#attempts.size > 0)) this.#tell('excuse')
       forgetOwner(this.session, this.queue.path, this.#owner)
     }
     this.#owner = undefined

@@ -107,6 +107,9 @@ export function freeIfOrphan({ session, path, log, writes }: OpenQueue, job: Job
 
 /** Frees the jobs of owners that are gone, after it has made them suspects. */
 export class OrphanSweep {
+  /** True while jobs are returning to their places. No later job should be taken meanwhile. */
+  isFreeing = false
+  readonly #onFreed: () => void
   readonly #session: Coordinator
   readonly #queue: OpenQueue
   /** `queue.ownersGone` as of the last sweep. */
@@ -114,7 +117,8 @@ export class OrphanSweep {
   #isRunning = false
 
   /** @param isConsumer True if it begins with the records that earlier owners have left. */
-  constructor(session: Coordinator, queue: OpenQueue, isConsumer: boolean) {
+  constructor(session: Coordinator, queue: OpenQueue, isConsumer: boolean, onFreed: () => void) {
+    this.#onFreed = onFreed
     this.#session = session
     this.#queue = queue
     this.#swept = isConsumer ? -1 : queue.ownersGone
@@ -128,7 +132,8 @@ export class OrphanSweep {
   /** Call this periodically, because a sweep can fail. */
   check(table: JobTable): void {
     if (this.#isRunning || !this.#queue.log.source.isExact) return
-    if (this.isDue || orphansOf(this.#queue.log, table).length > 0) void this.#run()
+    this.isFreeing = orphansOf(this.#queue.log, table).length > 0
+    if (this.isDue || this.isFreeing) void this.#run()
   }
 
   async #run(): Promise<void> {
@@ -141,7 +146,8 @@ export class OrphanSweep {
     } catch (error) {
       ignore(error, 'log the crashes of jobs', 'NO_AUTH', 'QUOTA_EXCEEDED', INTERRUPTED)
     }
-    this.#isRunning = false
+    this.#isRunning = this.isFreeing = false
+    this.#onFreed()
   }
 
   async #sweep(): Promise<void> {

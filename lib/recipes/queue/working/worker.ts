@@ -4,6 +4,7 @@ import { ZooKeeperError } from '../../../core/protocol/zookeeper-error.js'
 import { onAbort, throwIfAborted } from '../../../app/api/abort.js'
 import { CallerContext } from '../../../app/api/caller-context.js'
 import { INTERRUPTED, ignore, ignoring } from '../../../app/api/ignored-errors.js'
+import { errorName } from '../../../app/api/log.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { payloadBytesOf } from '../../common/multis.js'
 import { abortable } from '../../common/requests.js'
@@ -13,6 +14,7 @@ import { showPresence } from './presence.js'
 import type { RetryRules } from '../options/retry-options.js'
 import { RunningItems } from './running-items.js'
 import type { KeepCompleted, KeepDead } from '../options/keep-options.js'
+import { log, logJob, logQueue } from '../stored/debug-log.js'
 import type { JobWrite } from '../stored/job-writes.js'
 import { failureNote, resultNote } from '../stored/notes.js'
 import { OpenQueue } from '../stored/open-queue.js'
@@ -64,6 +66,7 @@ export class Worker implements Receiver {
   /** Those of the program, which stop this worker for good. */
   #signals: readonly AbortSignal[] = []
   #running = 0
+  #hasLoggedLimit = false
   #rivals = { exist: false, until: -Infinity }
   /** These three belong to the present session. */
   #ending = new AbortController()
@@ -111,6 +114,9 @@ export class Worker implements Receiver {
     const ending = (this.#ending = new AbortController())
     const end = (error: unknown): void => ending.abort(error)
     this.#throttle = rate && new JobThrottle(session, this.#path, rate, () => dispatcher.request())
+    const { concurrency } = this.#plan
+    const format = 'a consumer starts in session %s, with concurrency %d'
+    logQueue(session, this.#path, format, String(session.id), concurrency)
     const stops = [
       ...signals.map((one) => onAbort(one, () => end(one.reason))),
       session.jobs.begin({
@@ -130,6 +136,14 @@ export class Worker implements Receiver {
     try {
       return await abortable(new Promise<never>(() => undefined), ending.signal)
     } finally {
+      const reason = errorName(ending.signal.reason)
+      logQueue(
+        session,
+        this.#path,
+        'a consumer stops (%s), with %d jobs running',
+        reason,
+        this.#running,
+      )
       this.#throttle?.close()
       for (const stop of stops) stop()
     }
@@ -142,7 +156,15 @@ export class Worker implements Receiver {
   onTaken(attempt: Attempt): void {
     this.#running += 1
     this.#tasks.count += 1
+    if (log.isEnabled) this.#logLimit()
     this.#context.run(() => void this.#work(attempt))
+  }
+
+  #logLimit(): void {
+    const { concurrency } = this.#plan
+    if (this.#hasLoggedLimit || this.#running < concurrency) return
+    this.#hasLoggedLimit = true
+    logQueue(this.#session, this.#path, 'a consumer has reached its concurrency of %d', concurrency)
   }
 
   /**
@@ -164,7 +186,7 @@ export class Worker implements Receiver {
         if (this.#successes.has(success)) {
           storing = this.#complete(attempt, item, this.#successes.get(success))
           this.#successes.delete(success)
-        } else if (needsVerdict(attempt, this.#deaths)) storing = this.#judge(attempt, item)
+        } else if (needsVerdict(attempt, this.#deaths)) await this.#judge(attempt, item)
         else if (this.#throttle && !(await this.#awaitPermit(attempt, this.#throttle)))
           storing = attempt.release()
         else ({ storing } = await this.#call(attempt, item))
@@ -184,6 +206,14 @@ export class Worker implements Receiver {
 
   #awaitPermit(attempt: Attempt, throttle: JobThrottle): Promise<boolean> {
     const { copy } = attempt.holder.queue
+    const { limit, interval } = this.#plan.rate!
+    logJob(
+      attempt.holder.queue,
+      attempt.job,
+      'needs a permit of the rate limit (%d per %d ms)',
+      limit,
+      interval,
+    )
     const isWanted = (): boolean =>
       attempt.isHeld && !attempt.isCancelled && copy.table.pausedUntil <= copy.now()
     return throttle.permit(this.#ending.signal, isWanted).catch(async (error: unknown) => {
@@ -205,10 +235,18 @@ export class Worker implements Receiver {
     const { copy } = attempt.holder.queue
     copy.order.onStart(attempt.job)
     const endRerun = attempt.job.crashes > 0 ? beginRerun(attempt) : undefined
+    if (log.isEnabled) logJob(attempt.holder.queue, attempt.job, 'starts attempt %d', item.attempt)
     attempt.setBusy(true)
     try {
       result = await attempt.holder.session.jobs.call(callJob(this.#plan, attempt, item))
     } catch (error) {
+      logJob(
+        attempt.holder.queue,
+        attempt.job,
+        'has failed in attempt %d: %s',
+        item.attempt,
+        errorName(error),
+      )
       const noting = attempt.isLost ? this.#noteSurvival(attempt) : undefined
       attempt.setBusy(false)
       return { storing: this.#fail(attempt, item, error).then(() => noting) }
@@ -217,6 +255,7 @@ export class Worker implements Receiver {
     }
     copy.order.rests.onSuccess()
     const { progress, run, holder } = attempt
+    if (log.isEnabled) logJob(holder.queue, attempt.job, 'has finished attempt %d', item.attempt)
     const fields = { progress, startedAt: run.startedAt }
     const note =
       this.#plan.keepCompleted && resultNote(result, fields, payloadBytesOf(holder.session))
@@ -266,6 +305,7 @@ export class Worker implements Receiver {
     if ((await write.result) !== true) return false
     const reason = write.omittedFor ? `the write was refused with ${write.omittedFor}` : note?.error
     if (reason !== undefined) {
+      logQueue(this.#session, this.#path, 'the result of %s was not stored', item.path)
       const message = `the job is completed, but its result was not stored: ${reason}`
       this.#plan.onError(new ZooKeeperError('NO_RESULT', message, { path: this.#path }), item)
     }

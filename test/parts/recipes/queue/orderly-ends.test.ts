@@ -105,7 +105,12 @@ async function endProcesses(t: ExecutionContext, seed: number): Promise<void> {
     await restart()
     processes[at]!.workers = start(processes[at]!.session)
   }
-  for (const { session } of processes) await session.close()
+  for (const { workers } of processes) for (const { stop } of workers) stop()
+  for (const [at, { session }] of processes.entries()) {
+    await session.close()
+    await world.restart(at + 2)
+    await world.join(at + 2)
+  }
   const counted = (await crashesIn(world, observer, QUEUES)).flatMap((line) => {
     const [job, error] = line.split(': ')
     return Array.from({ length: Number.parseInt(error!, 10) }, () => job!)
