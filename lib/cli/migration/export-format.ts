@@ -13,6 +13,7 @@ import type { Retention } from '../../core/protocol/retention.js'
 import { checkPath } from '../../app/api/arguments.js'
 import { parseAclEntry } from '../acl-text.js'
 import { EXIT, Failure } from '../failure.js'
+import type { Write } from './import-requests.js'
 import type { QuotaLine } from './quota-znodes.js'
 import { linesOf } from '../text-lines.js'
 import type { Chunks } from '../text-lines.js'
@@ -55,11 +56,6 @@ export interface ExportLine extends Counters {
    */
   readonly scaffold?: boolean
   readonly quota?: QuotaLine | undefined
-  /**
-   * For a delayed item of a queue: when it is due, in ms since 1970. For a timed pause: when it
-   * ends.
-   */
-  readonly due?: number | undefined
 }
 
 export interface WantedZnode extends Counters {
@@ -70,7 +66,10 @@ export interface WantedZnode extends Counters {
   readonly acl: readonly WireAcl[]
   readonly retention: Retention
   readonly quota?: QuotaLine | undefined
+  /** The end of a delay or a pause in a queue of the old format (import-old-jobs.ts). */
   readonly due?: number | undefined
+  /** For a batch of a queue: the request that appends it (import-jobs.ts). */
+  readonly request?: Write
 }
 
 type Fields = Partial<Record<string, unknown>>

@@ -2,7 +2,7 @@
  * `vivarium export`: prints a subtree as JSON Lines: a header, the znodes, parents first, and an
  * end line, which a failed export lacks. export-format.ts defines the fields, and `vivarium import`
  * reads them. Ephemeral znodes and `/zookeeper` are omitted. `--plain` also omits versions,
- * sequence counters, quotas and due times.
+ * sequence counters and quotas.
  */
 import { isUtf8 } from 'node:buffer'
 import { queueOfSchedule } from '../../admin/queue-paths.js'
@@ -14,6 +14,7 @@ import {
   isCreatedAsImplicitParent,
   isStillImplicitParent,
 } from '../../core/protocol/retention.js'
+import { FOLDERS, roleOf } from '../../recipes/queue/migration/old-format.js'
 import { OPEN_ACL_TEXT, aclTexts } from '../acl-text.js'
 import { isSet, flagValue } from '../command.js'
 import type { Flags } from '../command.js'
@@ -24,7 +25,17 @@ import type { Output } from '../output.js'
 import { QUOTA_PATH, readQuotas } from './quota-znodes.js'
 import type { QuotaLine } from './quota-znodes.js'
 import { chunksOf, ignoreMissing } from '../commands/read.js'
-import { dueOf, endedFoldersAmong, hasKeys, inQueueOrder, pauseDueOf } from './recipe-times.js'
+import { fetchContents } from './export-jobs.js'
+import {
+  LOG,
+  READS_MAX,
+  batchName,
+  batchesOf,
+  hasJobs,
+  isSegment,
+  tooBusy,
+} from './queue-contents.js'
+import { hasKeys } from './store-times.js'
 import { sequenceOf, subtreeOf } from './subtree.js'
 import { EXPORT_END, EXPORT_HEADER, sequenceAfter } from './export-format.js'
 import { checkpointOf } from './export-keys.js'
@@ -34,8 +45,6 @@ import type { ZnodeReader } from '../connection/znode-reader.js'
 
 /** The path of ZooKeeper's own znodes. They are not exported, because they cannot be created. */
 const SYSTEM = '/zookeeper'
-/** The maximum number of attempts to get a consistent read of a store (see `#readStore`). */
-const STORE_READS_MAX = 50
 
 interface Listing {
   readonly path: string
@@ -43,6 +52,8 @@ interface Listing {
   readonly stat: WireStat
   /** Set if the znode's data and ACL have been read already. */
   readonly content?: Content
+  /** Set in a queue, whose children are replaced by these. Its sequence counter is left out. */
+  readonly added?: readonly Listing[]
 }
 
 /** A znode with the fields of its line that do not depend on its children. */
@@ -129,35 +140,74 @@ class Export {
     this.#output.result(line, () => `${JSON.stringify(line)}\n`)
   }
 
-  /** @param deferred If given, it collects the children, which are then not printed. */
-  async #print(listings: readonly Listing[], deferred?: (readonly Listing[])[]): Promise<void> {
+  async #print(listings: readonly Listing[]): Promise<void> {
     for (const batch of chunksOf(listings)) {
       for (const content of await Promise.all(
         batch.map((each) => ignoreMissing(this.#read(each))),
       )) {
         if (content === undefined) continue
         const store = await this.#readStore(content.listing)
-        const children = store?.children ?? (await this.#childrenOf(content.listing))
-        const line = this.#lineOf(
-          { ...content, listing: store?.listing ?? content.listing },
-          children,
-        )
-        this.#printLine(line)
-        if (deferred === undefined) await this.#printSiblings(children)
-        else deferred.push(children)
+        const found = store?.children ?? (await this.#childrenOf(content.listing))
+        const queue = await this.#readQueue(content, found)
+        const listing = { ...(store?.listing ?? content.listing), ...(queue && { added: [] }) }
+        const children = queue ?? [...found, ...(content.listing.added ?? [])]
+        this.#printLine(this.#lineOf({ ...content, listing }, children))
+        await this.#print(children)
       }
     }
   }
 
-  async #printSiblings(siblings: readonly Listing[]): Promise<void> {
-    const ended = endedFoldersAmong(siblings, ({ path, children }) =>
-      children.map((name) => joinPath(path, name)),
+  /**
+   * Replaces the znodes that hold the jobs of a queue by batches that adopt them
+   * (queue-contents.ts), and their segments.
+   *
+   * @returns The children; `undefined` for any other znode.
+   */
+  async #readQueue(
+    parent: Content,
+    children: readonly Listing[],
+  ): Promise<readonly Listing[] | undefined> {
+    const { path: queue, children: names } = parent.listing
+    if (![LOG, ...FOLDERS].some((name) => names.includes(name))) return undefined
+    const contents = await fetchContents(this.#reader, queue)
+    const batches = batchesOf(contents, (count) => `export_${count}`)
+    const logPath = joinPath(queue, LOG)
+    const log = children.find(({ path }) => path === logPath)
+    if (batches.length === 0 && log?.children.some(hasJobs) !== true) return undefined
+    const sample = {
+      path: log?.path ?? contents.sample ?? logPath,
+      children: [],
+      stat: parent.stat,
+    }
+    const like = (await ignoreMissing(this.#read(sample))) ?? parent
+    const { acl } = like.fields
+    const stat = { ...like.stat, version: 0, aversion: 0, cversion: 0, numChildren: 0 }
+    const listingOf = (path: string, data: Uint8Array, added?: Listing[]): Listing => {
+      const listing = { path, children: [], stat, ...(added && { added }) }
+      const fields = { ...dataFields(data), ...(acl && { acl }) }
+      return { ...listing, content: { listing, fields, stat, isImplicitParent: Boolean(added) } }
+    }
+    const added = batches.map(({ text }, at) =>
+      listingOf(joinPath(logPath, batchName(at)), Buffer.from(text)),
     )
-    if (ended.length === 0) return this.#print(siblings)
-    const jobs: (readonly Listing[])[] = []
-    await this.#print(ended, jobs)
-    await this.#print(inQueueOrder(jobs.flat()))
-    await this.#print(siblings.filter((one) => !ended.includes(one)))
+    const others = children.flatMap((child): Listing[] => {
+      const name = nameOf(child.path)
+      if (child === log || isSegment(child.path)) return []
+      if (!FOLDERS.some((folder) => folder === name)) return [child]
+      const foreign = child.children.filter((one) => roleOf(name, one) === undefined)
+      const isUsed = foreign.length + child.stat.dataLength > 0 || this.#quotas.has(child.path)
+      return isUsed ? [{ path: child.path, stat: child.stat, children: foreign }] : []
+    })
+    // An idle queue's log may be deleted at any time, so its line is complete before it is printed.
+    const logListing = listingOf(logPath, Buffer.of(), added)
+    const own = { ...logListing, children: log?.children.filter((name) => !hasJobs(name)) ?? [] }
+    const content = { ...(log && like !== parent ? like : logListing.content!), listing: own }
+    const segments = batches.flatMap((batch) => batch.segments)
+    return [
+      ...others,
+      { ...own, content },
+      ...segments.map(([name, data]) => listingOf(joinPath(queue, name), data)),
+    ]
   }
 
   /**
@@ -174,7 +224,7 @@ class Export {
     if (!first.children.some(hasKeys)) return undefined
     const { path } = first
     const { ephemerals } = this
-    for (let reads = 1; reads <= STORE_READS_MAX; reads++) {
+    for (let reads = 1; reads <= READS_MAX; reads++) {
       const found = await ignoreMissing(this.#reader.children(path))
       if (found === undefined) return undefined
       const listing = { path, ...found }
@@ -190,8 +240,7 @@ class Export {
         return { listing, children: this.#withCheckpoints(children) }
       this.ephemerals = ephemerals
     }
-    const message = `${path} was compacted during each of ${STORE_READS_MAX} reads: stop its writers, or make a backup`
-    throw new Failure(EXIT.refused, 'INEXACT', message)
+    throw tooBusy(path)
   }
 
   /** Replaces the znodes that hold keys by one checkpoint for each kind (export-keys.ts). */
@@ -230,7 +279,7 @@ class Export {
         if (listing !== undefined) found.push(listing)
       }
     }
-    return inQueueOrder(this.#exported(found))
+    return this.#exported(found)
   }
 
   #exported(listings: readonly Listing[]): readonly Listing[] {
@@ -279,15 +328,17 @@ class Export {
         `a server does not tell whether the quota of ${listing.path} holds without enforceQuota: --dir does`,
       )
     }
-    const counters = countersOf(stat, sequenceOf(listing.stat), children)
-    const due = dueOf(listing) ?? pauseDueOf({ path: listing.path, stat }, fields.data)
+    const counters = countersOf(
+      stat,
+      listing.added ? undefined : sequenceOf(listing.stat),
+      children,
+    )
     return {
       path,
       ...fields,
       ...(isImplicitParent ? { scaffold: true } : {}),
       ...counters,
       quota,
-      due,
     }
   }
 }
@@ -298,7 +349,7 @@ class Export {
  */
 function countersOf(
   { version, aversion }: WireStat,
-  sequence: number,
+  sequence: number | undefined,
   children: readonly Listing[],
 ): Counters {
   const names = children.map(({ path }) => nameOf(path))

@@ -16,7 +16,6 @@ import { forbidden, planZnode } from './import-znode.js'
 import type { PlanContext, Step, ZnodeSteps } from './import-znode.js'
 import { QUOTA_PATH, isSameQuota, quotaOperations, readQuotas } from './quota-znodes.js'
 import type { QuotaZnodes } from './quota-znodes.js'
-import { endedFoldersAmong } from './recipe-times.js'
 import { chunksOf, ignoreMissing } from '../commands/read.js'
 import { truncate } from './export-format.js'
 import type { ZnodeReader } from '../connection/znode-reader.js'
@@ -64,21 +63,8 @@ function stepsInOrder(scan: Scan, planned: ReadonlyMap<ImportZnode, ZnodeSteps>)
   const add = (znode: ImportZnode): void => {
     const { before, after } = planned.get(znode)!
     steps.push(...before)
-    const ended = endedFoldersAmong(znode.children, ({ children }) =>
-      children.map(({ path }) => path),
-    )
-    addInterleaved(ended)
-    for (const child of znode.children) if (!ended.includes(child)) add(child)
+    for (const child of znode.children) add(child)
     steps.push(...after)
-  }
-  /** Adds the children in the order of the file, and each folder right before its first child. */
-  const addInterleaved = (folders: readonly ImportZnode[]): void => {
-    for (const child of folders.flatMap((one) => one.children).sort((a, b) => a.index - b.index)) {
-      const folder = folders.find(({ children }) => children[0] === child)
-      if (folder !== undefined) steps.push(...planned.get(folder)!.before)
-      add(child)
-    }
-    for (const folder of folders) steps.push(...planned.get(folder)!.after)
   }
   for (const root of scan.roots) add(root)
   return steps

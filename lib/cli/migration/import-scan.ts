@@ -33,8 +33,6 @@ export interface ImportZnode {
   readonly path: string
   readonly wanted: WantedZnode
   readonly found: FoundZnode | undefined
-  /** Its position among the znodes of the file. */
-  readonly index: number
   /** Its children in the file. */
   readonly children: ImportZnode[]
 }
@@ -48,18 +46,6 @@ export interface Scan {
   readonly roots: readonly ImportZnode[]
 }
 
-export type Line = Pick<ImportZnode, 'path' | 'wanted'>
-
-/**
- * Finds the delayed items of queues, which may have other paths in the target than in the file
- * (import-delays.ts).
- */
-interface DelayedPaths {
-  withRemainingPauses(reader: ZnodeReader, lines: readonly Line[]): Promise<readonly Line[]>
-  find(reader: ZnodeReader, lines: readonly Line[]): Promise<void>
-  pathOf(path: string): string
-}
-
 /**
  * @throws Failure with the file name and line number of the first znode that cannot be read, or
  *   cannot exist.
@@ -68,21 +54,18 @@ export async function scanTarget(
   reader: ZnodeReader,
   root: string,
   znodes: readonly WantedZnode[],
-  delays: DelayedPaths,
 ): Promise<Scan> {
   const pathOf = ({ location, path }: WantedZnode): string => {
     return checkedPath(location, underChroot(root === '/' ? '' : root, path))
   }
   const all = new Map<string, ImportZnode>()
-  const inFile = znodes.map((wanted) => ({ path: pathOf(wanted), wanted }))
-  const lines = await delays.withRemainingPauses(reader, inFile)
-  await delays.find(reader, lines)
+  const lines = znodes.map((wanted) => ({ path: pathOf(wanted), wanted }))
   for (const batch of chunksOf(lines)) {
-    const scanned = batch.map(async ({ path: filePath, wanted }) => {
-      const path = delays.pathOf(filePath)
-      return { path, wanted, found: await find(reader, path, wanted), children: [] }
+    const scanned = batch.map(async ({ path, wanted }) => {
+      const found = wanted.request ? undefined : await find(reader, path, wanted)
+      return { path, wanted, found, children: [] }
     })
-    for (const each of await allInOrder(scanned)) all.set(each.path, { ...each, index: all.size })
+    for (const each of await allInOrder(scanned)) all.set(each.path, each)
   }
   const roots: ImportZnode[] = []
   const owners = new Map<string, WireStat['ephemeralOwner'] | undefined>()

@@ -97,9 +97,11 @@ function* batchesOf(steps: readonly Step[]): Generator<readonly Sent[]> {
 
 /**
  * True if the step must start a new batch. An ACL is replaced only after the steps of its subtree
- * have succeeded, because the new ACL could prevent a second import from retrying them.
+ * have succeeded, because the new ACL could prevent a second import from retrying them. The
+ * batches of a queue must leave no gap.
  */
 function mustWait(step: Step, previous: Step | undefined): boolean {
+  if (step.znode.wanted.request !== undefined) return previous !== undefined
   if (step.replacesAcl !== true || previous === undefined || previous === step) return false
   const { path } = step.znode
   return path === '/' || `${previous.znode.path}/`.startsWith(`${path}/`)

@@ -116,7 +116,8 @@ async function planNew(
   const retention = await retentionFor(context, znode)
   // Large data is written once, by the last raise of its version.
   const isLate = raises.version > 0 && (wanted.data?.length ?? 0) > LARGE_BYTES
-  const create = createRequest(path, isLate ? undefined : wanted.data, acl, retention)
+  const create =
+    wanted.request ?? createRequest(path, isLate ? undefined : wanted.data, acl, retention)
   return {
     before: [
       { action: 'create', znode, requests: () => [create], usesTemporaryAcl },

@@ -14,9 +14,9 @@ import type { Flags } from '../command.js'
 import { withoutChroot } from '../connect-string.js'
 import { EXIT, Failure, failureOf, usageFailure } from '../failure.js'
 import type { ExitCode } from '../failure.js'
-import { checkConflicts, withForeignSession } from './import-conflicts.js'
-import { ImportedDelays } from './import-delays.js'
+import { checkConflicts } from './import-conflicts.js'
 import { DirectoryTarget } from './import-directory.js'
+import { withQueueBatches } from './import-jobs.js'
 import { planImport } from './import-plan.js'
 import { scanTarget } from './import-scan.js'
 import type { ImportZnode } from './import-scan.js'
@@ -29,7 +29,7 @@ import type { Step } from './import-znode.js'
 import { Interruption } from '../interruption.js'
 import type { Output } from '../output.js'
 import { openRemote } from '../connection/remote.js'
-import { timesLostIn, timesMissingIn } from './recipe-times.js'
+import { timesMissingIn } from './store-times.js'
 import { subtreeOf } from './subtree.js'
 import { truncate, parseTree } from './export-format.js'
 import type { WantedZnode } from './export-format.js'
@@ -49,36 +49,38 @@ export async function importTree(
     '--raise-max',
     flagValue(flags, 'raise-max') ?? String(RAISE_MAX_DEFAULT),
   )
-  const wanted = withMissingTimers(await readLines(file)).map(withForeignSession)
+  const wanted = withMissingTimers(await readLines(file))
   const dir = flagValue(flags, 'dir')
   if (dir !== undefined) checkIdentities(wanted)
   const remote = dir === undefined ? await openRemote(flags) : undefined
   const reader = remote ?? (await openReader(flags, output))
   const target = targetOf(flags, remote?.client)
-  const delays = new ImportedDelays()
-  const printer = new Printer(output, (planned) => withoutChroot(chroot, delays.pathOf(planned)))
+  const printer = new Printer(output, (planned) => withoutChroot(chroot, planned))
   try {
     const lose = (znode: ImportZnode, what: string): void => printer.lose(znode, what)
     const raisesExisting = isSet(flags, 'raise-existing')
     const context = { target, raiseMax, raisesExisting, lose }
     const isDryRun = isSet(flags, 'dry-run')
     if (!isDryRun) await reader.sync?.()
-    const scan = await scanTarget(reader, root, wanted, delays)
+    const { lines, losses } = await withQueueBatches(reader, root, wanted)
+    const scan = await scanTarget(reader, root, lines)
     await checkConflicts(reader, scan)
     const steps = await planImport(context, reader, scan)
-    for (const znode of scan.all.values())
-      for (const what of timesMissingIn(znode)) lose(znode, what)
+    for (const znode of scan.all.values()) {
+      const what = timesMissingIn(znode)
+      if (what !== undefined) lose(znode, what)
+    }
+    for (const loss of losses) if (loss.isMissing) printer.lose(loss, loss.what)
     if (printer.losses > 0 && !isSet(flags, 'plain')) {
       const message =
         'the notes above name what cannot be kept, so nothing was written: add --plain to import without it'
       throw new Failure(EXIT.refused, 'INEXACT', message)
     }
     // No import can preserve the timestamps of znodes, so these losses are only named.
-    for (const znode of scan.all.values())
-      for (const what of timesLostIn(znode)) printer.noteLoss(znode, what)
+    for (const loss of losses) if (!loss.isMissing) printer.noteLoss(loss, loss.what)
     printer.announce(steps)
     if (isDryRun) for (const step of steps) printer.made(step)
-    else if (steps.length > 0) await write(target, steps, delays, printer)
+    else if (steps.length > 0) await write(target, steps, printer)
     const made = isDryRun ? 'would be made' : 'made'
     output.note(`${wanted.length} znodes read, ${steps.length} changes ${made}`)
   } finally {
@@ -118,14 +120,12 @@ function checkIdentities(wanted: readonly WantedZnode[]): void {
 async function write(
   target: ImportTarget,
   steps: readonly Step[],
-  delays: ImportedDelays,
   printer: Printer,
 ): Promise<void> {
   await target.open()
   const interruption = new Interruption()
   try {
-    const send: ImportTarget['send'] = (request) => target.send(delays.withRemainingDelay(request))
-    await writeSteps(send, steps, printer, interruption.signal)
+    await writeSteps((request) => target.send(request), steps, printer, interruption.signal)
   } catch (error) {
     const { exitCode, code, message, cause } = failureOf(error)
     const state = `${printer.changes} changes were made, and are printed. To continue, import the file again with --raise-existing`
@@ -134,6 +134,8 @@ async function write(
     interruption.stop()
   }
 }
+
+type Located = Pick<ImportZnode, 'path' | 'wanted'>
 
 /** Prints changes as results, and everything else as notes. */
 class Printer implements Report {
@@ -147,12 +149,12 @@ class Printer implements Report {
     this.#shown = shown
   }
 
-  lose(znode: ImportZnode, what: string): void {
+  lose(znode: Located, what: string): void {
     this.losses += 1
     this.noteLoss(znode, what)
   }
 
-  noteLoss(znode: ImportZnode, what: string): void {
+  noteLoss(znode: Located, what: string): void {
     this.#output.note(
       `${znode.wanted.location}: ${truncate(this.#pathOf(znode))} does not keep ${what}`,
     )
@@ -189,7 +191,7 @@ class Printer implements Report {
     )
   }
 
-  #pathOf({ path }: ImportZnode): string {
+  #pathOf({ path }: Located): string {
     return this.#shown(path)
   }
 }
