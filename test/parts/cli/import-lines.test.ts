@@ -1,5 +1,4 @@
-// The lines that `vivarium import` refuses, the requests that it builds, and the losses that it
-// names.
+// The lines that `vivarium import` refuses, and the requests that it builds.
 import test from 'ava'
 import { parseTree, sequenceAfter } from '../../../lib/cli/migration/export-format.js'
 import {
@@ -7,7 +6,6 @@ import {
   aclRequests,
   versionRequests,
 } from '../../../lib/cli/migration/import-requests.js'
-import { timesLostIn } from '../../../lib/cli/migration/recipe-times.js'
 import { sequenceOf } from '../../../lib/cli/migration/subtree.js'
 import { linesOf } from '../../../lib/cli/text-lines.js'
 
@@ -141,19 +139,6 @@ test('counters are raised by writes that show no other data or ACL', (t) => {
       ['0000000007x'],
     ].map(sequenceAfter),
     [8, 8, 0, 0, 0],
-  )
-})
-
-test('an import names the times that a queue loses, for new znodes only', (t) => {
-  const lost = (path: string, wanted: object = {}, found?: object): string[] => [
-    ...timesLostIn({ children: [{ path, wanted, found }] } as never),
-  ]
-  t.deepEqual(lost('/q/dead/item-1'), [
-    'the times of its dead letters: they get the time of the import',
-  ])
-  t.deepEqual(
-    [lost('/q/dead/item-1', {}, {}), lost('/q/dead/other'), lost('/q/other/item-1')],
-    [[], [], []],
   )
 })
 

@@ -1,7 +1,6 @@
 // The steps that `vivarium import` plans for a file and a target, its losses, and its refusals.
 import test from 'ava'
 import { aclTexts, parseAcl } from '../../../lib/cli/acl-text.js'
-import { ImportedDelays } from '../../../lib/cli/migration/import-delays.js'
 import { planImport } from '../../../lib/cli/migration/import-plan.js'
 import { LARGE_BYTES, temporaryChildOf } from '../../../lib/cli/migration/import-requests.js'
 import type { Write } from '../../../lib/cli/migration/import-requests.js'
@@ -68,7 +67,7 @@ async function plan(lines: object[], znodes: Znodes = {}, own: Options = {}): Pr
   const lose = (_: unknown, what: string): void => void losses.push(what)
   const context = { target, raiseMax: 2e6, raisesExisting: false, lose, ...own }
   try {
-    const scan = await scanTarget(reader, '/', await wantedOf(lines), new ImportedDelays())
+    const scan = await scanTarget(reader, '/', await wantedOf(lines))
     const steps = await planImport(context, reader, scan)
     return [...losses, ...steps.map(stepText)]
   } catch (error) {
@@ -307,13 +306,4 @@ test('quotas are set last, unless they are there already or cannot be set', asyn
     ['/c'.repeat(998), {}, `quota ${'/c'.repeat(998)}`],
   ] as const)
     t.is(await actions([{ path, quota }], { ...znodes, [path]: {}, ...more }), expected)
-})
-
-test('completed jobs and dead letters are created in the order of the file', async (t) => {
-  const paths = ['/completed', '/dead', '/dead/item-1', '/completed/id=a,1.1', '/dead/item-2', '/z']
-  const lines = paths.map((path) => ({ path, sequence: path === '/dead' ? 3 : undefined }))
-  t.is(
-    await actions([{ path: '/' }, ...lines]),
-    'create /dead; create /dead/item-1; create /completed; create /completed/id=a,1.1; create /dead/item-2; sequence /dead; create /z',
-  )
 })

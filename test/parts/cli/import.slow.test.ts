@@ -13,7 +13,6 @@ import {
 } from '../../system/interop/apache-zookeeper.js'
 import { temporaryDirectory } from '../../support.js'
 import { jsonOf, vivarium } from './support.js'
-import { PersistentQueue } from '../recipes/queue/item-kinds.js'
 
 const SUPER = ['--auth', 'digest:super:secret']
 const ANN = ['--auth', 'digest:ann:secret']
@@ -111,27 +110,18 @@ async function movesQueue(t: ExecutionContext, address: string): Promise<void> {
   const { zk, dir } = await start(t)
   const numbers = Array.from({ length: 12 }, (_, at) => at)
   const source = new Queue(zk, '/q')
+  await source.put('overdue', { delay: 200, priority: 101 })
   await Promise.all(numbers.map((n) => source.put(`${n}`, { id: `${99 - n}`, key: `${n % 2}` })))
-  await source.put('overdue', { delay: DAY_MS })
-  const path = await new PersistentQueue(zk, '/q').put('later', { delay: 30 * DAY_MS })
-  await zk.setData(path, 'later')
-  const dueAt = zk.existsSync(path)!.ctime + 20 * DAY_MS
-  // The file is as if it were ten days old.
-  const lines = jsonOf(await must(t, ['export', ...dir, '/q'])) as { due?: number }[]
-  const file = fileOf(
-    ...lines.map((line) => ({ ...line, due: line.due && line.due - 10 * DAY_MS })),
-  )
+  await source.put('later', { id: 'later', delay: 30 * DAY_MS })
+  const file = await must(t, ['export', ...dir, '/q'])
   const command = ['import', '--connect', address, '/q']
-  const { stdout, stderr } = await vivarium(command, file)
-  t.notRegex(stderr, /not keep/)
+  t.notRegex((await vivarium(command, file)).stderr, /not keep/)
   t.is(await must(t, command, file), '')
   const target = await open({ connect: address })
   t.teardown(() => target.close())
-  const [, moved, restMs] = /create (\/q\/items\/.*after-(\d+).*)/.exec(stdout)!
-  const { ctime, version } = (await target.zk.exists(moved!))!
-  t.true(Math.abs(ctime + Number(restMs) - dueAt) < 60_000)
-  t.is(version, 1)
-  const queue = new PersistentQueue(target.zk, '/q')
+  const queue = new Queue(target.zk, '/q')
+  const [moved, original] = [await queue.get('later'), await source.get('later')]
+  t.deepEqual([moved?.dueAt, moved?.createdAt], [original!.dueAt, original!.createdAt])
   for (const expected of [...numbers, 'overdue']) t.is(String(await queue.take()), `${expected}`)
 }
 
@@ -147,30 +137,27 @@ withApache(`a queue keeps its order and due times at Apache ZooKeeper${reason}`,
 
 test.serial('a timed pause ends at the same time, and shortens no other', async (t) => {
   const { zk, dir, connect } = await start(t)
-  const endOf = (queue: string): number => {
-    const { data, stat } = zk.getDataSync(`${queue}/locks/paused-for`)
-    return stat.mtime + Number(String(data))
-  }
-  for (const days of [1, 30]) await new PersistentQueue(zk, '/q').pause({ duration: days * DAY_MS })
-  const lines = jsonOf(await must(t, ['export', ...dir, '/q'])) as { due?: number }[]
-  const fileAfter = (days: number): string =>
-    fileOf(...lines.map((line) => ({ ...line, due: line.due && line.due - days * DAY_MS })))
-  await new PersistentQueue(zk, '/shorter').pause({ duration: DAY_MS })
-  await new PersistentQueue(zk, '/longer').pause({ duration: 25 * DAY_MS })
-  const longerEnd = endOf('/longer')
+  const endOf = async (queue: string): Promise<number> =>
+    Number(/pausedUntil\\":(\d+)/.exec(await must(t, ['export', ...dir, queue]))?.[1])
+  const fileUntil = (due: number): string =>
+    fileOf({ path: '/' }, { path: '/locks' }, { path: '/locks/paused-for', data: '5', due })
+  const end = Date.now() + 20 * DAY_MS
+  await new Queue(zk, '/shorter').pause({ duration: DAY_MS })
+  await new Queue(zk, '/longer').pause({ duration: 25 * DAY_MS })
+  const longerEnd = await endOf('/longer')
   for (const [queue, target] of [
     ['/new', dir],
     ['/shorter', connect],
     ['/longer', connect],
   ] as const) {
-    await must(t, ['import', ...target, queue], fileAfter(10))
-    t.is(await must(t, ['import', ...target, queue], fileAfter(10)), '')
-    await zk.sync()
-    const expected = queue === '/longer' ? longerEnd : endOf('/q') - 10 * DAY_MS
-    t.true(Math.abs(endOf(queue) - expected) < 60_000, queue)
+    await must(t, ['import', ...target, queue], fileUntil(end))
+    t.is(await must(t, ['import', ...target, queue], fileUntil(end)), '')
+    t.is(await endOf(queue), queue === '/longer' ? longerEnd : end, queue)
   }
-  await must(t, ['import', ...connect, '/over'], fileAfter(31))
-  t.false(await new PersistentQueue(zk, '/over').isPaused())
+  await must(t, ['import', ...connect, '/copy'], await must(t, ['export', ...dir, '/new']))
+  t.is(await endOf('/copy'), end)
+  await must(t, ['import', ...connect, '/over'], fileUntil(Date.now() - 1))
+  t.false(await new Queue(zk, '/over').isPaused())
 })
 
 test.serial('notes name the times that recipes lose, and --plain imports the file', async (t) => {
@@ -193,8 +180,8 @@ test.serial('notes name the times that recipes lose, and --plain imports the fil
   t.is(code, 0, stderr)
   t.deepEqual(stderr.match(/\S+ does not keep [\w ]+/g), [
     '/new/locks does not keep the end of its timed pause',
-    '/new/temporary does not keep the times of its delayed items',
     '/new/temporary does not keep the order of its items',
+    '/new/temporary does not keep the times of its delayed items',
     '/new/dead does not keep the times of its dead letters',
     '/new/temporary does not keep the times of its failures',
   ])
@@ -231,13 +218,13 @@ test.serial(
   'a queue goes on in its order after a move, also by a file of the first format',
   async (t) => {
     const { zk, dir, connect } = await start(t)
-    const queue = new PersistentQueue(zk, '/queue')
+    const queue = new Queue(zk, '/queue')
     for (const text of 'abcde') await queue.put(text)
     for (let left = 3; left > 0; left--) await queue.take()
     const file = await must(t, ['export', '--plain', ...dir, '/queue'])
     t.notRegex(file, /sequence|version|scaffold/)
     await must(t, ['import', ...connect, '/moved'], file)
-    const moved = new PersistentQueue(zk, '/moved')
+    const moved = new Queue(zk, '/moved')
     for (const text of 'fgh') await moved.put(text)
     let taken = ''
     for (let left = 5; left > 0; left--) taken += String(await moved.take())

@@ -6,8 +6,6 @@ import * as recipes from '../../../lib/recipes/index.js'
 import { pathsOf } from '../../../lib/recipes/limits/permit-znodes.js'
 import { timerPath } from '../../../lib/recipes/queue/schedules/schedule-format.js'
 import { jobIdOf } from '../../../lib/recipes/queue/schedules/schedule-options.js'
-import * as outcome from '../../../lib/recipes/queue/znodes/outcome-format.js'
-import * as queue from '../../../lib/recipes/queue/znodes/queue-format.js'
 import { checkpointPath, lockPath } from '../../../lib/recipes/log/log-znodes.js'
 import { keptPath, subscribersPath } from '../../../lib/recipes/topic/topic-messages.js'
 import { scene } from './support.js'
@@ -19,35 +17,8 @@ function leavesOf(zk: Session, path: string): string[] {
   return children.toSorted().flatMap((name) => leavesOf(zk, `${path}/${name}`))
 }
 
-test("a job's id and key are hashed above 64 bytes, before commas and @ are escaped", (t) => {
-  for (const [text, stored] of [
-    ['', '%'],
-    ['a/b,c@d%', 'a%2Fb%2Cc%40d%25'],
-    [','.repeat(64), '%2C'.repeat(64)],
-    [','.repeat(65), '%hLHl2BLduse2WJoYK0dJOARuWL0ZtUO14bmPyYdxS8Zs'],
-    [`${'日'.repeat(21)}x`, `${'日'.repeat(21)}x`],
-    [`${'日'.repeat(21)}é`, '%huLNjcE7DVViXKrsWVjNaiY4qKptmQunr41V-cpGyZDM'],
-    ['😀'.repeat(5), '%uD83D%uDE00'.repeat(5)],
-    ['😀'.repeat(6), '%hKjZ3HOtamV_lO8_N89zfUKWigLn9p4zrKzcfwWU9rG8'],
-  ] as const)
-    t.deepEqual(
-      [queue.idMarkerOf(text), queue.keyPrefixOf(text)],
-      [`id=${stored},`, `key=${stored},`],
-    )
-})
-
-test("a job's names hold its priority, its delay and its markers in a fixed order", (t) => {
-  const markers = { idMarker: 'id=a,', keyMarker: 'key=k,1.2,' }
-  const none = { idMarker: undefined, keyMarker: undefined }
-  const times = { ctime: 5, czxid: 6 }
-  for (const [name, stored] of [
-    [queue.itemNamePrefix(0, 0, none), 'item-0000-'],
-    [queue.itemNamePrefix(9999, 1, none), 'item-9999-after-1-'],
-    [queue.itemNamePrefix(100, 250, markers), 'item-0100-after-250-id=a,key=k,1.2,'],
-    [outcome.completedPath('/q', 'id=a,', times), '/q/completed/id=a,5.6'],
-    [jobIdOf('日/x', 1_800_000_000_001), '日/x@2027-01-15T08:00:00.001Z'],
-  ] as const)
-    t.is(name, stored)
+test('the id of a scheduled job has its time', (t) => {
+  t.is(jobIdOf('日/x', 1_800_000_000_001), '日/x@2027-01-15T08:00:00.001Z')
 })
 
 test("the timer of a queue's schedule has its id, which is hashed above 64 bytes", (t) => {

@@ -83,11 +83,6 @@ async function checkContents(t: ExecutionContext, zk: Session, version: string):
   if (version !== '0.5.0') await checkOutcomes(t, zk)
   const isSince070 = !['0.5.0', '0.6.0'].includes(version)
   if (isSince070) await checkSchedules(t, zk)
-  t.is(
-    zk.scope.state.results.folders.has('/app/reports/completed'),
-    version !== '0.5.0',
-    'evictable',
-  )
   if (!['0.5.0', '0.6.0', '0.7.0', '0.8.0'].includes(version)) {
     t.like(await zk.getQuota('/app/store'), { hardCount: 10_000 })
     t.regex(String(zk.getDataSync('/app/feeds/schedules/poll').data), /"settled":\[\[\d+/)

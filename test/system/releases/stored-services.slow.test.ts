@@ -8,6 +8,7 @@ import { restore } from '../../../lib/admin/index.js'
 import * as main from '../../../lib/index.js'
 import * as recipes from '../../../lib/recipes/index.js'
 import { vivarium } from '../../parts/cli/support.js'
+import { stopAfterOneStep } from '../../parts/recipes/queue/old-znodes.js'
 import { rootPath, temporaryDirectory } from '../../support.js'
 import { optionsOf, unpack } from './service-forms.js'
 import type { Form } from './service-forms.js'
@@ -93,6 +94,16 @@ async function checkListing(t: ExecutionContext, zk: main.Session, jobs: Jobs): 
   }
 }
 
+/** Converts a queue with a new session for each step, which ends without learning the outcome. */
+async function convertInSteps(zk: main.Session, path: string): Promise<void> {
+  for (let outcome: unknown = 'stopped'; outcome === 'stopped';) {
+    const session = await zk.replica.openSession()
+    const counting = new recipes.Queue(session, path).counts()
+    outcome = await Promise.race([stopAfterOneStep(session), counting])
+    await session.close({ timeout: 0 })
+  }
+}
+
 for (const version of readdirSync(STORED)) {
   const folder = pathOf(STORED, version, 'service')
   const {
@@ -131,6 +142,15 @@ for (const version of readdirSync(STORED)) {
       compare(t, await readShared(shared), open, YEAR_MS)
     })
   }
+
+  testInLane(`${version}: jobs are whole if their conversion is cut off after each step`, (t) =>
+    withService('only-voter', { dir: copyOf(t, version, 'only-voter-killed') }, async (zk) => {
+      const expected = forms['only-voter']!
+      // The sessions of the killed process have not expired yet.
+      await Promise.all(Object.keys(expected.jobs).map((path) => convertInSteps(zk, path)))
+      await check(t, zk, expected)
+    }),
+  )
 
   if (backup === undefined || exported === undefined) continue
 
