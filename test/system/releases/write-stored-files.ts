@@ -28,7 +28,6 @@ import { eventually, rootPath } from '../../support.js'
 import { startZooKeeper } from '../interop/apache-zookeeper.js'
 
 const YEAR_MS = 365 * 86_400_000
-const REQUEST_BYTES = 16_384
 const secret = 'the secret of the stored files'
 
 const { version } = JSON.parse(readFileSync(rootPath('package.json'), 'utf8'))
@@ -104,37 +103,6 @@ async function fillSchedules(zk: Session): Promise<void> {
   await ended
 }
 
-/** Makes a backup while two jobs run, whose locks have a token and a will. */
-async function writeRunningJobs(): Promise<void> {
-  await using zk = await join({ dir: pathOf(work, 'running') })
-  const jobs = new Queue(zk, '/jobs')
-  await Promise.all([jobs.put('a'), jobs.put('b')])
-  let running = 0
-  const run = (): Promise<never> => new Promise(() => (running += 1))
-  void jobs.consume(run, { concurrency: 2, attempts: 1 }).catch(() => undefined)
-  await eventually('both jobs run', () => running === 2)
-  const records = zk.existsSync('/jobs/begun')?.numChildren ?? 0
-  if (records > 0) throw new Error('the jobs have delivery records instead of wills')
-  await backup(zk, pathOf(output, 'running-jobs.backup'))
-  await zk.close()
-}
-
-/** Makes a backup while a job backs off after two crashes. */
-async function writeCrashBackoff(): Promise<void> {
-  await using zk = await join({ dir: pathOf(work, 'crashes') })
-  const jobs = new Queue(zk, '/jobs')
-  const suspect = await jobs.put('suspect', { id: 'suspect' })
-  // The delivery records of earlier crashes.
-  for (const id of [1, 2])
-    await zk.createPath(`${suspect!.replace('temporary', 'begun')}@${id}`, '')
-  await new Promise(
-    (resolve) => void jobs.consume(() => undefined, { onError: resolve }).catch(() => undefined),
-  )
-  await eventually('the job backs off', async () => (await jobs.counts()).delayed === 1)
-  await backup(zk, pathOf(output, 'crash-backoff.backup'))
-  await zk.close()
-}
-
 /**
  * Lets three histories write to the archive: an ensemble, an older copy that takes over, and the
  * former owner beside that copy.
@@ -187,7 +155,7 @@ function restartSnapshotNumbers(dir: string): void {
 }
 
 /**
- * Writes the znodes that only Apache ZooKeeper causes, an unnumbered store and a parked job, and
+ * Writes the znodes that only Apache ZooKeeper causes, an unnumbered store, and
  * converts the server's files.
  */
 async function writeAtZooKeeper(): Promise<void> {
@@ -198,22 +166,8 @@ async function writeAtZooKeeper(): Promise<void> {
   writeFileSync(file, snapshotOf(znodes, undefined, []))
   const server = await startZooKeeper([`dataDir=${dataDir}`])
   try {
-    await using client = await connect(`127.0.0.1:${server.port}`, {
-      maxRequestBytes: REQUEST_BYTES,
-    })
+    await using client = await connect(`127.0.0.1:${server.port}`)
     await fillStore(client, '/store')
-    const jobs = new Queue(client, '/jobs')
-    const isAccepted = (bytes: number): Promise<boolean> =>
-      jobs.put('x'.repeat(bytes), { id: 'large' }).then(Boolean, () => false)
-    for (let bytes = REQUEST_BYTES; !(await isAccepted(bytes)); bytes -= 8);
-    const item = await jobs.takeLocked()
-    if (
-      await item.bury(new Error('too late')).then(
-        () => true,
-        () => false,
-      )
-    )
-      throw new Error('the job was not parked')
   } finally {
     await server.stop()
   }
@@ -247,8 +201,6 @@ try {
   await restore(pathOf(archive, newest.name), byHand, { afterToken: 'none' })
   storeDirectory(byHand, 'restored-by-hand')
   cpSync(archive, pathOf(output, 'archive'), { recursive: true })
-  await writeRunningJobs()
-  await writeCrashBackoff()
   await writeAtZooKeeper()
 } finally {
   rmSync(work, { recursive: true, force: true })

@@ -96,9 +96,12 @@ export class Conversion {
     const old = new OldQueue(this.#source(), path)
     const { pausedUntil, paths } = await old.readPause()
     if (paths.length > 0) await this.#send(pack([], pausedUntil), paths)
+    this.#onProgress()
     await old.scan()
+    this.#onProgress()
     if (old.size === 0) {
       await this.#deleteLeftovers().catch(ignoring('delete the old znodes of a queue', 'NO_AUTH'))
+      this.#onProgress()
       return false
     }
     logQueue(this.#session, path, 'calls wait while %d stored jobs are converted', old.size)
@@ -129,6 +132,7 @@ export class Conversion {
       return [bytes / GROUP_BYTES_MAX, all / requestBytes, job.paths.length / DELETIONS_MAX]
     }
     for (const group of groupsOf(jobs, sharesOf)) {
+      this.#onProgress()
       const isLarge = sharesOf(group[0]!)[1]! > 1
       // The further records of a job with that many become leftovers.
       const paths = group.flatMap((job) => job.paths).slice(0, DELETIONS_MAX)
@@ -175,7 +179,10 @@ export class Conversion {
       await inSlices(session, listings[at]!, (name) => {
         if (roleOf(folder, name) === 'record') ops.push(op.delete(`${this.#folders[at]}/${name}`))
       })
-    for (const multi of multisOf(session, [], ops)) await session.patient.multi(multi)
+    for (const multi of multisOf(session, [], ops)) {
+      await session.patient.multi(multi)
+      this.#onProgress()
+    }
     const found = await fetchTexts(session, this.#folders)
     const empty = this.#folders.filter((_, at) => {
       const stat = found[at]?.stat

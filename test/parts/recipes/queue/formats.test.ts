@@ -70,7 +70,7 @@ test("a queue's schedule is read only from a valid record", (t) => {
   const parse = (fields: object) =>
     parseSchedule(Buffer.from(`${JSON.stringify({ ...valid, ...fields })}\nx\ny`))
   const line =
-    '{"id":"a","when":{"every":1000},"missed":"once","priority":100,"isTemporary":false,"revision":"1-2","nextAt":0}'
+    '{"id":"a","when":{"every":1000},"missed":"once","priority":100,"revision":"1-2","nextAt":0}'
   t.deepEqual(scheduleWrites('/q', parse({})!, 'create'), [
     op.create('/q/schedules/a', Buffer.from(`${line}\nx\ny`)),
     op.create('/q/timers/a@0,1-2', ''),
@@ -81,6 +81,7 @@ test("a queue's schedule is read only from a valid record", (t) => {
     skipped: 0,
     lastAt: new Date(5),
   })
+  t.truthy(parse({ isTemporary: false }))
   t.false(parse({ overlap: false })?.definition.overlap)
   t.like(parse({ revision: '-1-2' }), { definition: { overlap: undefined } })
   const invalid = {

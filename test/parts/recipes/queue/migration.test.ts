@@ -222,6 +222,7 @@ test('replicas and a client that convert at once run each job once, in order', a
   const sessions: Coordinator[] = [client, other, await world.join(2)]
   for (const session of sessions) work(queueOf(session), (value) => void runs.push(value))
   await world.until(() => runs.length >= 600)
+  await world.advance(100)
   for (const key of [0, 1, 2]) {
     const hasKey = (value: string): boolean => Number(value) % 3 === key
     t.deepEqual(runs.filter(hasKey), numbers(600).filter(hasKey))
@@ -242,22 +243,20 @@ for (const [what, makeFull] of Object.entries({
     t.deepEqual(await valuesIn(queueOf(zk), 'waiting'), numbers(1200))
   })
 
-inBoth('a session that cannot convert the jobs gets an error', async (t, scene) => {
-  const { zk, world, queue } = scene
-  await writeOld(zk, PATH, item('a'))
-  const path = `${PATH}/temporary/${nameOf('a')}`
-  for (const [denied, perms] of [
-    [`${PATH}/temporary`, 17],
-    [`${PATH}/temporary`, 16],
-    [path, 16],
+inBoth('a session that cannot convert the jobs gets an error', async (t, { zk, session }) => {
+  for (const [path, denied, perms] of [
+    ['/read-only', 'temporary', 17],
+    ['/hidden', 'temporary', 16],
+    ['/hidden-job', `temporary/${nameOf('a')}`, 16],
   ] as const) {
-    await permit(zk, denied, perms)
+    const queue = new Queue(session, path)
+    await writeOld(zk, path, item('a'))
+    await permit(zk, `${path}/${denied}`, perms)
     await t.throwsAsync(queue.counts(), { code: 'NO_AUTH', message: /of an earlier release/ })
     t.like(await work(queue).ended, { code: 'NO_AUTH' })
-    await permit(zk, denied, 31)
+    await permit(zk, `${path}/${denied}`, 31)
+    t.deepEqual(await valuesIn(queue, 'waiting'), ['a'])
   }
-  await world.advance(100)
-  t.deepEqual(await valuesIn(queue, 'waiting'), ['a'])
 })
 
 test('a replica converts the jobs that appear in an open queue', async (t) => {
