@@ -4,7 +4,7 @@ import type { QueueItem } from '../../../../lib/recipes/index.js'
 import type { Coordinator } from '../../../../lib/index.js'
 import { Queue } from '../../../../lib/recipes/index.js'
 import { codeOf, namesIn, reasonOf, scene, stepClock } from '../support.js'
-import { NONE, work } from './support.js'
+import { NONE, queueOf, work } from './support.js'
 
 test('no way of taking gets a delayed item early, even if its clock is ahead', async (t) => {
   const { world, sessions } = await scene(t)
@@ -149,19 +149,19 @@ test('a queue with a path near the limit gives its item or a coded error', async
     await t.throwsAsync(at(bytes).put(''), { code: 'BAD_ARGUMENTS' })
 })
 
-test('a waiting consumer keeps its place before a later call when one of its jobs ends', async (t) => {
-  const { world, sessions } = await scene(t)
-  const queue = new Queue(sessions[0], '/jobs')
+test('a waiting consumer keeps its place before a later one when one of its jobs ends', async (t) => {
+  const { world, sessions } = await scene(t, { size: 1 })
+  const queue = queueOf(sessions[0])
   const ends: (() => void)[] = []
-  const run = (): Promise<void> => new Promise((resolve) => void ends.push(resolve))
-  queue.consume(run, { concurrency: 2 }).catch(() => undefined)
+  work(queue, () => new Promise<void>((resolve) => ends.push(resolve)), { concurrency: 2 })
   await queue.put('first')
   await world.advance(100)
-  const taking = queue.take()
+  const later = work(queue)
   await world.advance(100)
   ends[0]!()
   await world.advance(100)
   await queue.put('second')
   await queue.put('third')
-  t.is(String(await taking), 'third')
+  await world.advance(100)
+  t.deepEqual(later.runs, ['third'])
 })

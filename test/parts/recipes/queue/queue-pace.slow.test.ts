@@ -57,14 +57,9 @@ for (const options of [{}, { attempts: 2 }]) {
 
 test('an item that a consumer requeues without waiting keeps its position', async (t) => {
   const { world, sessions } = await scene(t)
-  const queue = new Queue(sessions[0], '/queue')
-  for (const item of ['a', 'b', 'c']) await queue.put(item)
-  const first = await queue.takeLocked()
-  const seen: string[] = []
-  void queue.consume((data) => {
-    seen.push(String(data))
-    void first.requeue()
-  })
+  const queue = queueOf(sessions[0])
+  for (const item of 'abc') await queue.put(item)
+  const { runs } = work(queue, (_, item) => void (runs.length === 1 && item.requeue()))
   await world.advance(200)
-  t.deepEqual(seen, ['b', 'a', 'c'])
+  t.deepEqual(runs, ['a', 'a', 'b', 'c'])
 })
