@@ -51,11 +51,6 @@ export function queueOfSchedule(path: string, data: Uint8Array | undefined): str
   return queueAbove(path, SCHEDULES, () => parseSchedule(Buffer.from(data ?? [])) !== undefined)
 }
 
-/** @returns `undefined` unless the path is that of a completed job of an earlier release. */
-export function queueOfCompleted(path: string): string | undefined {
-  return queueAbove(path, 'completed', (name) => /^(?:id=[^,@]+,\d+|\d{12,})\.\d+$/.test(name))
-}
-
 /**
  * Returns the queue if the znode has the format of an earlier release. Opening that queue deletes
  * the znode, so names that a program may use too, such as `locks/paused`, count only in `queues`.

@@ -69,7 +69,8 @@ export async function chosenJobs(
     query.text('group'),
   ]
   const jobs: Found[] = []
-  await inSlices(await scan(queue, await localTableOf(queue), state), (found) => {
+  const all = await scan(queue, await localTableOf(queue), state)
+  await inSlices(await all.slice(), (found) => {
     if (changeTimeOf(found.job) <= until) jobs.push(found)
   })
   return group === undefined ? jobs : ((await groupLetters(queue, jobs)).groups.get(group) ?? [])

@@ -37,7 +37,7 @@ export async function changeAll(
 ): Promise<number> {
   const queue = OpenQueue.of(session, path)
   const all = await queue.fetch((table) => scan(queue, table, state), options)
-  return changeEach(queue, all, options, commandOf)
+  return changeEach(queue, await all.slice(), options, commandOf)
 }
 
 /** Like `changeAll`, for jobs that the caller has found. */

@@ -1,8 +1,8 @@
 /** Reads jobs for `counts`, `get` and `list`. */
 import { decodeValue } from '../../app/api/value-text.js'
-import type { Coordinator } from '../../app/session/coordinator.js'
 import { dateOf } from '../common/date.js'
 import { inSlices } from '../common/slices.js'
+import { LazyList, nextTurn } from './lazy-list.js'
 import type { QueueCounts, QueueState } from './listed-item.js'
 import type { ListedItem } from './listed-item.js'
 import type { CompletedItem } from './listed-item.js'
@@ -15,9 +15,6 @@ import type { Job } from './table/job.js'
 import { labelOf, progressOf } from './working/attempt.js'
 import { isGone, orphansOf } from './working/owners.js'
 
-/** This many jobs are sorted in one step, which takes a few ms. */
-const SORTED_MAX = 8192
-
 export type ListedState = QueueState | 'completed'
 export type Listed = ListedItem | CompletedItem
 
@@ -26,6 +23,16 @@ export interface Found {
   readonly job: Job
   readonly version: string
   readonly state: ListedState
+}
+
+type Order = (left: Found, right: Found) => number
+
+/** The table has the ended jobs in their order. */
+const ORDERS: Partial<Record<ListedState, Order>> = {
+  waiting: (left, right) => byPlace(left.job, right.job),
+  running: (left, right) => byPlace(left.job, right.job),
+  delayed: ({ job: left }, { job: right }) =>
+    left.dueAt - right.dueAt || left.number - right.number,
 }
 
 /** Counts at one moment. That is a later one if many jobs have just become due. */
@@ -65,57 +72,20 @@ export function foundOf({ log }: OpenQueue, job: Job, now: number): Found | unde
   return state && { job, version: job.version, state }
 }
 
-/**
- * Delayed and ended jobs are ordered by their time, and others by their place.
- *
- * @param needed The list may end after this many unfinished jobs, which saves their sorting.
- */
+/** Delayed and ended jobs are ordered by their time, and others by their place. */
 export async function scan(
   queue: OpenQueue,
   table: JobTable,
   state: ListedState,
-  needed: number = Infinity,
-): Promise<Found[]> {
+): Promise<LazyList<Found>> {
   const now = queue.copy.now()
   const all = state === 'waiting' || state === 'delayed' ? table.jobs.values() : table[state]
-  const isEnded = state === 'dead' || state === 'completed'
-  const compare = ({ job: left }: Found, { job: right }: Found): number =>
-    state === 'delayed' ? left.dueAt - right.dueAt : byPlace(left, right)
-  const list: Found[] = []
-  let last: Found | undefined
+  const list = new LazyList(queue.session, ORDERS[state])
   await inSlices(queue.session, Array.from(all), (job) => {
-    const found = foundOf(queue, job, now)
-    if (found?.state !== state || (last && compare(found, last) >= 0) || !table.has(job)) return
-    if (list.push(found) !== SORTED_MAX || isEnded || needed > SORTED_MAX / 2) return
-    list.sort(compare).length = needed
-    last = list.at(-1)
-  })
-  return isEnded ? list : sortInSlices(queue.session, list, compare)
-}
-
-/** A stable merge sort. */
-async function sortInSlices<T>(
-  session: Coordinator,
-  list: T[],
-  compare: (left: T, right: T) => number,
-): Promise<T[]> {
-  if (list.length <= SORTED_MAX) return list.sort(compare)
-  const half = list.length >> 1
-  const left = await sortInSlices(session, list.slice(0, half), compare)
-  await nextTurn(session)
-  const right = await sortInSlices(session, list.slice(half), compare)
-  if (compare(left.at(-1)!, right[0]!) <= 0) return left.concat(right)
-  let fromLeft = 0
-  await inSlices(session, list.keys(), (at) => {
-    const [one, other] = [left[fromLeft], right[at - fromLeft]]
-    const isLeft = other === undefined || (one !== undefined && compare(one, other) <= 0)
-    list[at] = isLeft ? left[fromLeft++]! : other
+    const found = table.has(job) ? foundOf(queue, job, now) : undefined
+    if (found?.state === state) list.add(found)
   })
   return list
-}
-
-function nextTurn({ clock }: Coordinator): Promise<void> {
-  return new Promise((resolve) => clock.afterTurn(resolve))
 }
 
 /** A job gets `undefined` if it is gone, or has changed since it was found. */

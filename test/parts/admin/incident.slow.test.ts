@@ -8,6 +8,7 @@ import { viewOf } from '../../../lib/app/view/gateway-sessions.js'
 import type { Session } from '../../../lib/index.js'
 import { Lock, Queue, RateLimiter, Store, schedule } from '../../../lib/recipes/index.js'
 import { OpenQueue } from '../../../lib/recipes/queue/stored/open-queue.js'
+import type { Ensemble } from '../../../lib/testing/index.js'
 import { world } from '../testing/support.js'
 import { ask, unlocked } from './support.js'
 
@@ -26,6 +27,7 @@ function targetOf(item: ItemReport | undefined): Given {
 }
 
 interface Scene {
+  readonly ensemble: Ensemble
   readonly zk: Session
   readonly queue: Queue
   readonly advance: (ms: number) => Promise<unknown>
@@ -48,6 +50,7 @@ async function scene(t: ExecutionContext): Promise<Scene> {
     return JSON.parse((await ask(handler, url, { method, headers, body })).body) as object
   }
   return {
+    ensemble,
     zk,
     queue,
     call,
@@ -233,6 +236,20 @@ test('an item without an id shows its error and no id, and can be run and remove
     t.like(await call('DELETE', 'item', { path: other }), { error: 'BAD_ARGUMENTS' })
   t.like(await call('DELETE', 'item', item), { isChanged: true })
   t.like(await call('DELETE', 'item', item), { error: 'NO_NODE' })
+})
+
+test('a job that backs off after crashes needs attention, and shows the reason', async (t) => {
+  const { ensemble, zk, queue, call, page, problems, advance } = await scene(t)
+  await queue.put('')
+  for (const crashes of [true, true, false]) {
+    const session = await zk.replica.openSession()
+    new Queue(session, path).consume(() => new Promise(ignore), { onError: ignore }).catch(ignore)
+    await advance(6000)
+    if (crashes) await ensemble.expire(session)
+  }
+  t.regex((await page({ state: 'delayed' })).items[0]?.error ?? '', /^2 processes have died/)
+  t.deepEqual(await problems(), ['a/b retrying'])
+  t.like(await call('GET', 'search', { text: 'have died' }), { total: 1 })
 })
 
 test('a schedule can be run manually, and its failure needs attention', async (t) => {

@@ -250,7 +250,7 @@ test('a damaged queue needs attention, and hides no other', async (t) => {
 test('a long list keeps its order, on the first page and on the last', async (t) => {
   const { ensemble, zk, handler } = await scene(t)
   const queue = new Queue(zk, '/jobs')
-  const jobs = Array.from({ length: 17_000 }, (_, at) => ({
+  const jobs = Array.from({ length: 12_000 }, (_, at) => ({
     id: String(at),
     priority: (at * 7) % 5,
   }))
@@ -258,7 +258,7 @@ test('a long list keeps its order, on the first page and on the last', async (t)
   await ensemble.advance(70_000)
   t.like(await queue.counts(), { waiting: jobs.length, delayed: 0 })
   const ids = jobs.toSorted((left, right) => left.priority - right.priority).map(({ id }) => id)
-  for (const offset of [0, 3390, 10_190, 16_975]) {
+  for (const offset of [0, 2040, 2390, 7190, 11_975]) {
     const { body } = await ask(handler, `/api/queue?path=/jobs&offset=${offset}`)
     const { total, items } = JSON.parse(body) as QueueReport
     t.deepEqual([total, items.map(({ id }) => id)], [ids.length, ids.slice(offset, offset + 25)])
