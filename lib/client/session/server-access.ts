@@ -34,10 +34,6 @@ export class ServerAccess implements TreeAccess {
     this.#session = session
   }
 
-  has(): undefined {
-    return undefined
-  }
-
   async fetchStat(path: string): Promise<Stat<AnySessionId> | null> {
     return this.#session.patient.exists(path)
   }

@@ -46,8 +46,6 @@ export const CLEANER_INTERVAL_MS = 1000
  * deletion more.
  */
 export const CLEANED_MAX = 64
-/** A job's result is kept at least this long, so that waiting calls can read it. */
-export const RESULT_KEPT_MS_MIN = 1000
 /**
  * A new leader examines at most this many of the already existing containers and TTL znodes in one
  * check.

@@ -73,31 +73,6 @@ export type Operation = CreateOperation | DeleteOperation | SetDataOperation | C
 export interface MultiOperation {
   readonly kind: 'multi'
   readonly operations: readonly Operation[]
-  readonly parts?: Parts | undefined
-}
-
-/**
- * Divides a multi into parts, of which each is applied wholly or not at all. The multi itself
- * always succeeds. In its txn, one `check` stands for each failed part, and a successful part has
- * only its writes.
- */
-export interface Parts {
-  /** The number of operations in each part. */
-  readonly sizes: readonly number[]
-  /**
-   * The parts from this index on are *choices*: alternatives that the leader tries in order. It
-   * stops when `wanted` of them have succeeded.
-   */
-  readonly firstChoice: number
-  /** The greatest number of choices to apply. */
-  readonly wanted: number
-  /**
-   * Each choice creates one ephemeral, and needs a fencing token of its own
-   * (core/replica/leader/tokens.ts). If this is true, the leader writes the token before the data
-   * of that ephemeral, in decimal digits. Otherwise the tokens of n choices are the multi's zxid
-   * and the n − 1 zxids before it.
-   */
-  readonly writesTokens?: boolean | undefined
 }
 
 /**

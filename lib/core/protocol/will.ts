@@ -1,9 +1,8 @@
 /**
  * A *will* is a suffix of an ephemeral's data. It asks for a trace of the ephemeral if its session
  * ends other than by `close`: an empty persistent znode `<name>@<session>`, in a sibling of the
- * ephemeral's parent. A missing sibling is created as an implicit parent. So a session need not
- * create and delete that znode for each task that it survives. core/tree/leader/wills.ts executes
- * wills.
+ * ephemeral's parent. A missing sibling is created as an implicit parent. Only the stored locks of
+ * jobs have wills, whose traces count crashes. core/tree/leader/wills.ts executes them.
  */
 import { joinPath, nameOf, parentOf } from './path.js'
 import type { SessionId } from './request.js'
@@ -11,11 +10,6 @@ import type { SessionId } from './request.js'
 const MARK = '\0vivarium-will:'
 /** Data with a will is at most this long, so the leader need not read larger ephemerals. */
 export const WILL_BYTES_MAX = 64
-
-/** @param folder The name of the sibling that gets the trace. */
-export function willFor(folder: string): string {
-  return MARK + folder
-}
 
 /** The path that the will in the ephemeral's data asks for; `undefined` if it has none. */
 export function pathOfWill(path: string, data: Uint8Array, owner: SessionId): string | undefined {

@@ -1,6 +1,6 @@
 /**
- * The ephemerals that only tell operators which workers a queue has. They are no locks, so the
- * leader gives them no fencing token, and a client writes no txns to prove their lease.
+ * The ephemerals that only tell operators which workers a queue has. They are no locks, so a
+ * client writes no txns to prove their lease.
  */
 import { parentOf } from './path.js'
 

@@ -18,7 +18,6 @@ import {
   CREATE,
   DELETE,
   MULTI,
-  MULTI_IN_PARTS,
   REQUEST,
   SESSION_REQUEST,
   SET_DATA,
@@ -26,9 +25,7 @@ import {
   copyData,
   decodeBody,
   decodeOperation,
-  decodeParts,
   encodeBody,
-  encodeParts,
 } from './request.js'
 import type { Writer } from './writer.js'
 
@@ -71,11 +68,9 @@ function writeBody(writer: Writer, body: RequestBody | Operation): void {
     writer.boolean(body.sequential)
     writeProperties(writer, body)
   } else if (body.kind === 'multi') {
-    if (body.parts === undefined) writer.variant(MULTI, 2)
-    else writer.variant(MULTI_IN_PARTS, 3)
+    writer.variant(MULTI, 2)
     writer.array(body.operations.length)
     for (const operation of body.operations) writeBody(writer, operation)
-    if (body.parts !== undefined) writer.value(encodeParts(body.parts))
   } else writer.value(encodeBody(body))
 }
 
@@ -96,8 +91,7 @@ function readRequest(reader: Reader): Request {
 
 function readOther(reader: Reader): RequestBody {
   if (reader.takesVariant(MULTI, 2)) return { kind: 'multi', operations: readOperations(reader) }
-  if (!reader.takesVariant(MULTI_IN_PARTS, 3)) return decodeBody(reader.value())
-  return { kind: 'multi', operations: readOperations(reader), parts: decodeParts(reader.value()) }
+  return decodeBody(reader.value())
 }
 
 function readOperations(reader: Reader): Operation[] {

@@ -10,7 +10,6 @@ import type {
   Attachment,
   CreateOperation,
   Operation,
-  Parts,
   ReconfigureOperation,
   Request,
   RequestBody,
@@ -131,14 +130,13 @@ const SYNC = 6
 const CLOSE_SESSION = 7
 const SET_ACL = 8
 const RECONFIGURE = 9
-export const MULTI_IN_PARTS = 10
+// The code 10 is unused.
 const ABANDON_SESSION = 11
 
 export function encodeBody(body: RequestBody): Packable {
   switch (body.kind) {
     case 'multi':
-      if (body.parts === undefined) return [MULTI, body.operations.map(encodeOperation)]
-      return [MULTI_IN_PARTS, body.operations.map(encodeOperation), encodeParts(body.parts)]
+      return [MULTI, body.operations.map(encodeOperation)]
     case 'sync':
       return [SYNC]
     case 'closeSession':
@@ -178,11 +176,6 @@ export function decodeBody(value: unknown): RequestBody {
       const fields = fieldsOf(value, 2)
       return { kind: 'multi', operations: listOf(fields[1], MULTI_OPERATIONS_MAX, decodeOperation) }
     }
-    case MULTI_IN_PARTS: {
-      const fields = fieldsOf(value, 3)
-      const operations = listOf(fields[1], MULTI_OPERATIONS_MAX, decodeOperation)
-      return { kind: 'multi', operations, parts: decodeParts(fields[2]) }
-    }
     case SYNC:
       fieldsOf(value, 1)
       return { kind: 'sync' }
@@ -207,19 +200,6 @@ export function decodeBody(value: unknown): RequestBody {
       return operation
     }
   }
-}
-
-export function encodeParts({ sizes, firstChoice, wanted, writesTokens }: Parts): Packable {
-  const fields = [[...sizes], firstChoice, wanted]
-  return writesTokens === true ? [...fields, true] : fields
-}
-
-export function decodeParts(value: unknown): Parts {
-  const hasFlag = Array.isArray(value) && value.length === 4
-  const fields = fieldsOf(value, hasFlag ? 4 : 3)
-  const sizes = listOf(fields[0], MULTI_OPERATIONS_MAX, uint32Of)
-  const parts = { sizes, firstChoice: uint32Of(fields[1]), wanted: uint32Of(fields[2]) }
-  return hasFlag ? { ...parts, writesTokens: booleanOf(fields[3]) } : parts
 }
 
 function encodeReconfigure({ add, remove, version }: ReconfigureOperation): Packable {

@@ -83,8 +83,6 @@ export class ScriptedSession extends EventEmitter {
   }
   readonly access = {
     isAnswerLost: (error: unknown) => codeOf(error) === 'OUTCOME_UNKNOWN',
-    sendParts: (ops: Op[], parts: object) =>
-      this.#send(`${ops.map(opText).join(', ')} ${JSON.stringify(parts)}`),
     fetchStat: async (path: string) => this.local.existsSync(path),
     fetchChildren: async (path: string) => this.local.getChildrenSync(path).children,
     fetchTexts: async (paths: string[]) => paths.map((path) => this.znodes.get(path)),

@@ -40,18 +40,16 @@ test('a drain also drains and awaits the jobs that it includes', async (t) => {
 })
 
 test('held writes are sent in the order of their calls, except that a read leaves those of `hold`', (t) => {
-  type Step = 'collect' | 'hold' | 'postpone'
+  type Step = 'collect' | 'hold'
   // The first write, the second, and what is sent by the second, by a read, and by a request.
   const rows: [Step, Step, string][] = [
-    ['collect', 'postpone', '1|2|'],
-    ['hold', 'postpone', '1|2|'],
-    ['postpone', 'postpone', '|12|'],
+    ['collect', 'collect', '1|2|'],
+    ['collect', 'hold', '1||2'],
     ['hold', 'collect', '1|2|'],
-    ['postpone', 'hold', '1||2'],
     ['hold', 'hold', '||12'],
   ]
   for (const [first, second, expected] of rows) {
-    const held = new HeldWrites(new Set())
+    const held = new HeldWrites()
     let sent = ''
     held[first](() => void (sent += '1'))
     held[second](() => void (sent += '2'))
@@ -65,7 +63,7 @@ test('held writes are sent in the order of their calls, except that a read leave
 })
 
 test('a request that overtakes held writes leaves them held, with those that it adds', (t) => {
-  const held = new HeldWrites(new Set())
+  const held = new HeldWrites()
   const sent: string[] = []
   held.hold(() => void sent.push('earlier'))
   held.overtake(() => {

@@ -6,11 +6,10 @@ import { OUTCOME } from '../../../lib/shell/wire/outcome.js'
 import { unpackPart } from '../../../lib/shell/wire/pack.js'
 import { REQUEST, decodeBody, encodeBody } from '../../../lib/shell/wire/request.js'
 
-test('a change of the voters and a multi have their newer fields only if they need them', (t) => {
+test('a change of the voters has its newer fields only if it needs them', (t) => {
   const voter = { id: 4, address: 'a', client: 'c' }
   const change = (more: object) =>
     ({ kind: 'reconfigure', add: { ...voter, ...more }, remove: 2, version: -1 }) as const
-  const parts = { sizes: [1, 2], firstChoice: 3, wanted: 4 }
   for (const [body, fields] of [
     [change({}), [9, [4, 'a', 'c'], 2, -1]],
     [change({ electionPort: 5, isObserver: false }), [9, [4, 'a', 'c', 5, false], 2, -1]],
@@ -18,7 +17,6 @@ test('a change of the voters and a multi have their newer fields only if they ne
       change({ electionPort: undefined, isObserver: true }),
       [9, [4, 'a', 'c', undefined, true], 2, -1],
     ],
-    [{ kind: 'multi', operations: [], parts }, [10, [], [[1, 2], 3, 4]]],
   ] as const)
     t.deepEqual([encodeBody(body), decodeBody(fields)], [fields, body])
 })

@@ -1,4 +1,4 @@
-/** Bugs in what spares a store's wake-ups, and a job's txns and znodes. */
+/** Bugs in what spares a store's wake-ups, and in the wills of stored jobs. */
 import type { Bug, Check } from '../bug.js'
 
 const URGENCY: Check = { kind: 'test', name: 'parts/replica/urgency' }
@@ -22,18 +22,6 @@ export const FEWER_WRITES: readonly Bug[] = [
       ],
     ],
     checks: [URGENCY],
-  },
-  {
-    name: 'shared-token',
-    description: 'the jobs of a batch get the same token',
-    edits: [['core/tree/leader/prepare.js', 'firstToken + chosen', 'firstToken']],
-    checks: [{ kind: 'recipe', name: 'queue', seed: 3 }],
-  },
-  {
-    name: 'unwritten-tokens-unpadded',
-    description: 'a consumer without written tokens gets no empty txns for them',
-    edits: [['core/replica/leader/tokens.js', 'writesTokens === true ? zxid', 'true ? zxid']],
-    checks: [{ kind: 'test', name: 'parts/replica/tokens' }],
   },
   {
     name: 'wills-ignored',

@@ -11,7 +11,6 @@ import { parentOf } from '../../../core/protocol/path.js'
 import type { Outcome, OutcomeResult, RequestBody } from '../../../core/protocol/request.js'
 import { KEPT, isStillImplicitParent } from '../../../core/protocol/retention.js'
 import type { WatchEvent } from '../../../core/protocol/watch-event.js'
-import { acceptsWills } from '../../../core/tree/leader/wills.js'
 import { payloadBytes } from '../../../core/tree/size.js'
 import type { Znode } from '../../../core/tree/znode.js'
 import { checkPath } from '../../api/arguments.js'
@@ -151,16 +150,6 @@ export class Namespace implements WatchOwner, Requester {
       >
     | undefined {
     return this.core.localState.tree.get(this.toTreePath(path))
-  }
-
-  /** True if a will for that folder of a replica's tree would be executed. */
-  acceptsWills(folder: string): boolean {
-    return acceptsWills(this.core.localState.tree, this.toTreePath(folder))
-  }
-
-  /** Iterates over the paths of a replica's whole tree. */
-  treePaths(): Iterable<string> {
-    return this.core.localState.tree.znodes.keys()
   }
 
   /** Returns the namespace of a subtree of this one. */

@@ -4,7 +4,7 @@
  * asks its server (lib/client/session/server-access.ts). Paths are relative to the namespace of the
  * session object, and requests wait instead of rejecting with `OVERLOADED`.
  */
-import type { OperationResult, Parts } from '../../../core/protocol/request.js'
+import type { OperationResult } from '../../../core/protocol/request.js'
 import type { AnySessionId, Stat } from '../../../core/protocol/stat.js'
 import type { Op } from '../../api/op.js'
 
@@ -54,18 +54,6 @@ export interface TreeAccess extends StatReader {
   /** The size of the state; `undefined` on a client. */
   readonly stateBytes: number | undefined
 
-  /**
-   * True if the leader would execute a will for that folder (core/protocol/will.ts). Clients lack
-   * it.
-   */
-  acceptsWills?(folder: string): boolean
-
-  /** Iterates over the paths of the whole tree, whatever their ACLs. Clients lack it. */
-  treePaths?(): Iterable<string>
-
-  /** Tells whether the znode exists, whatever its ACL; `undefined` if only a request can tell. */
-  has(path: string): boolean | undefined
-
   /** Resolves with `null` if the znode does not exist. */
   fetchStat(path: string): Promise<Stat<AnySessionId> | null>
 
@@ -103,9 +91,6 @@ export interface TreeAccess extends StatReader {
    * Sends a multi that moves or rewrites stored data. It may exceed a gateway's limit on requests.
    */
   rewrite(ops: readonly Op[], signal?: AbortSignal): Promise<OperationResult<AnySessionId>[]>
-
-  /** Sends a multi whose *parts* (groups of operations) can fail separately. Clients lack it. */
-  sendParts?(ops: readonly Op[], parts: Parts): Promise<OperationResult<AnySessionId>[]>
 
   /** True if a write has failed with that error because a broken connection has lost its answer. */
   isAnswerLost(error: unknown): boolean

@@ -1,7 +1,7 @@
 /**
  * Lets recipes delay writes in order to batch them, without changing the order of the session's
  * requests. A recipe registers a `submit` callback that sends its batch. The session calls that
- * callback before it submits its next request, and before it ends. `collect`, `hold` and `postpone`
+ * callback before it submits its next request, and before it ends. `collect` and `hold`
  * differ in which other events also flush the batch.
  *
  * Unlike `serialized` in recipes/common/serialize.ts, this never makes a later call wait: that call
@@ -20,16 +20,9 @@ export class HeldWrites {
    */
   #held = new Set<() => void>()
 
-  readonly #postponed: Set<() => void>
-
-  /** @param postponed Shared by all sessions of one replica or client. */
-  constructor(postponed: Set<() => void>) {
-    this.#postponed = postponed
-  }
-
   /** True if a write must be submitted before the next read. */
   get isCollecting(): boolean {
-    return this.#collecting !== undefined || this.#postponed.size > 0
+    return this.#collecting !== undefined
   }
 
   /**
@@ -47,33 +40,16 @@ export class HeldWrites {
     this.#held.add(submit)
   }
 
-  /**
-   * Like `hold`, for a write that the program regards as done, such as the removal of a finished
-   * job. So reads flush it too, and so do the calls of the replica's other sessions.
-   */
-  postpone(submit: () => void): void {
-    if (this.#collecting !== undefined || this.#held.size > 0) this.submitAll()
-    this.#postponed.add(submit)
-  }
-
-  /** Unregisters a callback of `hold` or `postpone` without calling it. */
+  /** Unregisters a callback of `hold` without calling it. */
   release(submit: () => void): void {
     this.#held.delete(submit)
-    this.#postponed.delete(submit)
   }
 
-  /** Flushes the batches that a read must see: those of `postpone` and `collect`. */
+  /** Flushes the batch that a read must see: that of `collect`. */
   submitCollected(): void {
-    if (this.#postponed.size > 0) this.#submitPostponed()
     const submit = this.#collecting
     this.#collecting = undefined
     submit?.()
-  }
-
-  #submitPostponed(): void {
-    const submits = [...this.#postponed]
-    this.#postponed.clear()
-    for (const submit of submits) submit()
   }
 
   submitAll(): void {

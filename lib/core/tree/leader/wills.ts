@@ -1,16 +1,13 @@
 /** Executes the wills of a session that ends other than by `close` (core/protocol/will.ts). */
 import { MULTI_OPERATIONS_MAX } from '../../base/limits.js'
-import { OPEN_ACL, PERMS } from '../../protocol/acl.js'
 import { parentOf } from '../../protocol/path.js'
 import type { SessionId } from '../../protocol/request.js'
 import { IMPLICIT_PARENT, KEPT } from '../../protocol/retention.js'
 import type { Retention } from '../../protocol/retention.js'
 import { WILL_BYTES_MAX, pathOfWill } from '../../protocol/will.js'
 import type { Zxid } from '../../protocol/zxid.js'
-import { mayDo } from '../access.js'
 import { applyOperation } from '../apply.js'
 import { growthBy } from '../state-size.js'
-import type { Tree } from '../tree.js'
 import type { OperationTxn, Txn } from '../txn.js'
 import type { Overlay } from './overlay.js'
 import { prepareCloseSession } from './prepare.js'
@@ -24,14 +21,6 @@ const PERSISTENT = {
   ephemeral: false,
   sequential: false,
 } as const
-
-/** True if a will for that folder would be executed, unless somebody changes an ACL or a quota. */
-export function acceptsWills(tree: Tree, folder: string): boolean {
-  const isOpen = (path: string): boolean =>
-    mayDo(tree.get(path)?.acl ?? OPEN_ACL, PERMS.CREATE, undefined)
-  const hasQuota = tree.quotas.exceeded(folder, Infinity, Infinity).length > 0
-  return !hasQuota && isOpen(folder) && isOpen(parentOf(folder))
-}
 
 /** Makes the next txn by which a session expires. The last one closes it. */
 export function prepareEnd(overlay: Overlay, session: SessionId, zxid: Zxid, wall: number): Txn {

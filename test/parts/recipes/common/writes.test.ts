@@ -5,8 +5,6 @@ import type { Op } from '../../../../lib/app/api/op.js'
 import { codeOf } from '../../../../lib/core/base/kind.js'
 import { implicitParentOptions } from '../../../../lib/core/protocol/retention.js'
 import { ZOOKEEPER_SEQUENCE_HIGH } from '../../../../lib/core/protocol/sequence.js'
-import { sendBatch } from '../../../../lib/recipes/common/batches.js'
-import type { Part } from '../../../../lib/recipes/common/batches.js'
 import { OCCUPIED, deleteOwn, enter } from '../../../../lib/recipes/common/contender-znodes.js'
 import type { EnterOptions } from '../../../../lib/recipes/common/contender-znodes.js'
 import { maskedAclError } from '../../../../lib/recipes/common/inherited-acl.js'
@@ -40,14 +38,6 @@ const readsOf = (stat: Partial<Stat>, list: unknown[] = []): unknown[] => [
   { acl: list },
 ]
 
-function partOf(ops: Op[], events: string[] = []): Part {
-  return {
-    ops,
-    onApplied: ({ length }) => void events.push(`${ops[0]?.path} ${length}`),
-    sendAlone: async () => void events.push(`${ops[0]?.path} alone`),
-  }
-}
-
 test('multis are as large as a server accepts, and leave space for a receipt', (t) => {
   const { session, origin, scope } = new ScriptedSession()
   const sizes = (start: Op[], ops: Op[]): number[] =>
@@ -73,77 +63,6 @@ test('only an error with a numeric index names a failed operation', (t) => {
   t.is(failedOp(ops, failure('NO_NODE', { index: 1 })), ops[1])
   for (const error of [NO_NODE, { index: 1 }, failure('NO_NODE', { index: '1' }), null])
     t.is(failedOp(ops, error), undefined)
-})
-
-test('a batch retries its failed writes alone, and its choices only if all have failed', async (t) => {
-  const [done, failed] = [{ kind: 'delete' }, { kind: 'check' }]
-  for (const [reply, expected] of [
-    [
-      [failed, done, failed, done],
-      ['/b 1', '/d 1', '/a alone'],
-    ],
-    [
-      [done, done],
-      ['/a 1', '/b 1', '/c alone'],
-    ],
-    [UNKNOWN, ['/a alone', '/b alone', '/c alone']],
-  ] as const) {
-    const [fake, events] = [new ScriptedSession(reply), [] as string[]]
-    const parts = ['/a', '/b', '/c', '/d'].map((path) =>
-      partOf([op.check(path), op.delete(path)], events),
-    )
-    await sendBatch(fake.session, parts.slice(0, 2), parts.slice(2), 1, true)
-    t.deepEqual(events, [...expected])
-    t.true(
-      fake
-        .sent()
-        .join()
-        .endsWith('{"sizes":[2,2,2,2],"firstChoice":2,"wanted":1,"writesTokens":true}'),
-    )
-  }
-})
-
-test('a client sends the writes as one multi, except those that keep their order', async (t) => {
-  for (const [reply, end] of [
-    [[{ kind: 'check' }, ...deletes(2)], '1'],
-    [NO_NODE, 'alone'],
-  ] as const) {
-    const [fake, events] = [new ScriptedSession(reply), [] as string[]]
-    const part = (path: string): Part => partOf([op.delete(path)], events)
-    Reflect.deleteProperty(fake.access, 'sendParts')
-    const writes = [
-      partOf([op.check('/a'), op.delete('/a')], events),
-      { ...part('/b'), mustKeepOrder: true },
-      part('/c'),
-    ]
-    await sendBatch(fake.session, writes, ['/d', '/e', '/f'].map(part), 2)
-    t.deepEqual(fake.sent(), ['check /a, delete /a, delete /c'])
-    t.deepEqual(events, ['/b alone', '/d alone', '/e alone', `/a ${end}`, `/c ${end}`])
-  }
-})
-
-test('a batch is split exactly at the limits of a request', async (t) => {
-  const fake = new ScriptedSession()
-  const sizes = async (writes: Op[][], choices: Op[][] = []): Promise<number[]> => {
-    await sendBatch(
-      fake.session,
-      writes.map((ops) => partOf(ops)),
-      choices.map((ops) => partOf(ops)),
-      1,
-    )
-    return sizesOf(fake)
-  }
-  t.deepEqual(
-    [await sizes([]), await sizes([deletes(1)]), await sizes([], [deletes(1)])],
-    [[], [], []],
-  )
-  t.deepEqual(await sizes([997, 1, 1].map(deletes), [deletes(2)]), [998, 3])
-  t.deepEqual(await sizes([deletes(997)], [2, 997].map(deletes)), [997, 2])
-  fake.origin.requestBytesMax = 400
-  fake.scope.prefix = '/app'
-  const freeBytes = 300 - 2 * (64 + 3 * '/app/a'.length)
-  t.deepEqual(await sizes([deletes(1), [op.create('/a', 'x'.repeat(freeBytes))]]), [2])
-  t.deepEqual(await sizes([deletes(1), [op.create('/a', 'x'.repeat(freeBytes + 1))]]), [1, 1])
 })
 
 test('calls share a multi of up to 128 operations, and each gets its last result', async (t) => {
