@@ -45,6 +45,8 @@ const UNAVOIDABLE = [
   // One answer has a whole batch or part of a checkpoint. Their limits are above the size of 1,000
   // keys of a limiter.
   /^client message RateLimiter\.\{constructor,ready\}/,
+  // A client reads a checkpoint in answers of up to 8 MiB, which is more than 10,000 jobs take.
+  /^client message Queue\.get: the first call/,
 ]
 
 export const SCENARIOS: readonly Scenario[] = Object.values({

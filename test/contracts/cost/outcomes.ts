@@ -3,7 +3,7 @@ import { strict as assert } from 'node:assert'
 import type { Coordinator } from '../../../lib/index.js'
 import { Queue } from '../../../lib/recipes/index.js'
 import { OpenQueue } from '../../../lib/recipes/queue/stored/open-queue.js'
-import { collect } from '../stage.js'
+import { collect, finished } from '../stage.js'
 import type { Bench } from './scenario.js'
 
 /** The next heartbeat reports the changed watches, which would count against the call after. */
@@ -28,6 +28,8 @@ export async function results({
   const rejects = (id: string) => assert.rejects(queue.result(id), { code: 'NO_RESULT' })
   const middle = names[names.length / 2]!
   await fill((id) => remote.put('0', { id }))
+  // The scenario of the queue measures this first load.
+  await finished(world, queue.counts())
 
   let waiting: Promise<number>[] = []
   await all('SharedQueue.result: a call for every fifth job', () => {

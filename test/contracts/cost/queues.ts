@@ -4,6 +4,9 @@ import { Deferred } from '../../../lib/app/api/deferred.js'
 import type { Coordinator } from '../../../lib/index.js'
 import { Queue } from '../../../lib/recipes/index.js'
 import type { ListedItem, PutOnceOptions, QueueState } from '../../../lib/recipes/index.js'
+import { compact } from '../../../lib/recipes/log/compaction.js'
+import { lockPath } from '../../../lib/recipes/log/log-znodes.js'
+import { OpenQueue } from '../../../lib/recipes/queue/stored/open-queue.js'
 import { collect, finished } from '../stage.js'
 import type { Bench } from './scenario.js'
 
@@ -14,8 +17,6 @@ const STATES = ['waiting', 'blocked', 'delayed', 'failed', 'dead', 'running'] as
 const SHARE = 0.2
 /** The workers' concurrency bounds these, and a worker looks at all of them twice a second. */
 const RUNNING = 100
-/** After this time, the log of the others has been compacted, and their values are packed. */
-const REST_MS = 300_000
 const LISTED: readonly QueueState[] = ['waiting', 'delayed', 'dead', 'running']
 /** Items with a lower number are taken first, so these pass the others. */
 const FIRST = { priority: 0 }
@@ -58,7 +59,12 @@ async function fillQueue({ world, other, names, fill }: Bench): Promise<void> {
   await put('waiting')
   await put('blocked', { key: 'one key' })
   await put('delayed', { key: undefined, delay: HOUR_MS })
-  await world.advance(REST_MS)
+  // A periodic compaction would count against whichever call runs then. So this is the last one.
+  const { log, copy } = OpenQueue.of(other, PATH)
+  await world.advance(2000)
+  await finished(world, compact(log, copy, undefined))
+  await other.create(lockPath(log), '', { ephemeral: true })
+  await world.advance(10_000)
 }
 
 function untilAborted(signal: AbortSignal): Promise<unknown> {

@@ -149,7 +149,9 @@ test.serial('consumers can empty a queue that has filled the state', async (t) =
   t.timeout(120_000)
   await using zk = await join({ dir: temporaryDirectory(t), maxStateBytes: 65_536 })
   const queue = new Queue(zk, '/jobs')
-  const puts = await Promise.allSettled(Array.from({ length: 150 }, () => queue.put('')))
+  const puts = await Promise.allSettled(
+    Array.from({ length: 150 }, () => queue.put('x'.repeat(1000))),
+  )
   let left = puts.filter(({ status }) => status === 'fulfilled').length
   t.true(left > 0 && left < puts.length)
   const done = new AbortController()
