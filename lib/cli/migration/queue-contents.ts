@@ -53,9 +53,9 @@ export function tableOf(znodes: readonly LogZnode[]): JobTable {
   const table = new JobTable()
   replay<Row, StoredCommands>(znodes, {
     onHead(head) {
-      const { version, time, shiftMs, lastNumber, lastCrashAt } = head as typeof head & Head
+      const { version, time, shiftMs, lastNumber } = head as typeof head & Head
       checkVersion(version)
-      Object.assign(table, { time, shiftMs, lastNumber, lastCrashAt })
+      Object.assign(table, { time, shiftMs, lastNumber })
     },
     onRow: (row) => table.load(row),
     onBatch: ({ commands, seen }, wall) => void table.apply(commands, wall, String(seen)),

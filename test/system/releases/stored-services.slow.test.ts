@@ -14,7 +14,7 @@ import { optionsOf, unpack } from './service-forms.js'
 import type { Form } from './service-forms.js'
 import { TIMED_QUEUES, YEAR_MS, awaitExpiry, limitOf } from './service-reading.js'
 import { read, readShared, textOf } from './service-reading.js'
-import type { Expected, Jobs } from './service-reading.js'
+import type { Expected, Jobs, Reading } from './service-reading.js'
 
 const STORED = rootPath('test/system/releases/stored')
 
@@ -76,6 +76,17 @@ function withDueDays<T>(value: T): T {
   )
 }
 
+/** After an import, the releases have listed waiting jobs by name, and not in their order. */
+function inOrderOf(original: Reading, imported: Reading): Reading {
+  type Listed = { readonly waiting?: { readonly value: string }[] } | null | undefined
+  const entries = Object.entries(imported).map(([name, reading]) => {
+    const [order, waiting] = [(original[name] as Listed)?.waiting, (reading as Listed)?.waiting]
+    const sorted = order?.map(({ value }) => waiting?.find((job) => job.value === value))
+    return [name, sorted ? { ...(reading as Listed), waiting: sorted } : reading]
+  })
+  return Object.fromEntries(entries)
+}
+
 /** Lists each job that was put, also if its release had no `list`. */
 async function checkListing(t: ExecutionContext, zk: main.Session, jobs: Jobs): Promise<void> {
   for (const [path, { waiting, delayed, dead }] of Object.entries(jobs)) {
@@ -124,7 +135,8 @@ for (const version of readdirSync(STORED)) {
     const { interval } = limitOf(version)
     if (!isImported) return compare(t, reading, expected, interval)
     // The import of 0.1.0 has lost the next sequence number, so the original's applies.
-    const original = { ...expected.reading, next: forms['only-voter']!.reading.next }
+    const stored = forms['only-voter']!.reading
+    const original = { ...inOrderOf(stored, expected.reading), next: stored.next }
     compare(t, withDueDays(reading), { ...expected, reading: withDueDays(original) }, interval)
   }
 
