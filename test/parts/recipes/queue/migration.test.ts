@@ -237,7 +237,8 @@ for (const [what, makeFull] of Object.entries({
 }))
   test(`jobs are converted with their values in a full ${what}`, async (t) => {
     const { zk } = await oneVoter(t)
-    const items = numbers(1200).map((n): OldZnode => [`items/item-0100-${n.padStart(10, '0')}`, n])
+    // A quota does not count the bytes of names, so each id takes more of it in the log.
+    const items = numbers(1200).map((n): OldZnode => [`temporary/${nameOf(n.padEnd(64, 'x'))}`, n])
     await writeOld(zk, PATH, [['locks/paused'], ...items])
     await makeFull(zk)
     t.deepEqual(await valuesIn(queueOf(zk), 'waiting'), numbers(1200))
@@ -291,4 +292,11 @@ inBoth('close waits for a put that a conversion holds back', async (t, scene) =>
   void queueOf(session).put('b')
   await session.close()
   t.deepEqual(await valuesIn(queueOf(scene.zk), 'waiting'), ['a', 'b'])
+})
+
+test('the jobs of a queue beyond its share of the state are converted', async (t) => {
+  const { zk } = await oneVoter(t)
+  const values = numbers(9).map((n) => n.repeat(100_000))
+  await writeOld(zk, PATH, values.map((value, at) => [`temporary/item-0100-1.${at}`, value]))
+  t.true((await valuesIn(queueOf(zk), 'waiting')).join() === values.join())
 })
