@@ -31,12 +31,23 @@ export function segmentWriteOf(operations: readonly Operation[]): SegmentWrite |
   const log = parentOf(batch.path)
   if (next.kind === 'check' && next.path === log) return { log, addsJobs: true }
   const isSegment = next.kind === 'create' && next.path.startsWith('/segment-', end)
-  return isSegment ? { log, addsJobs: false } : undefined
+  return isSegment && !isConversion(log, operations) ? { log, addsJobs: false } : undefined
+}
+
+/**
+ * True if the multi deletes a znode in another folder of the queue. Its segments then have jobs that
+ * were stored there (recipes/queue/migration/), and it must never be refused for their size.
+ */
+function isConversion(log: string, operations: readonly Operation[]): boolean {
+  return operations.some(({ kind, path }) => {
+    const folder = kind === 'delete' ? parentOf(path) : log
+    return folder !== log && parentOf(folder) === parentOf(log)
+  })
 }
 
 /**
  * Returns the path of a queue's log if the multi asks for its reserve, and adds nothing but znodes
- * of that log.
+ * of that log, or the segments of a conversion.
  */
 export function reservingLogOf(operations: readonly Operation[]): string | undefined {
   const marker = operations.find(({ kind, path }) => kind === 'delete' && path.endsWith(RESERVE))
@@ -47,7 +58,11 @@ export function reservingLogOf(operations: readonly Operation[]): string | undef
     if (one.kind !== 'create' || one.path === marker.path) return true
     return parentOf(one.path) === log && LOG_CHILD.test(nameOf(one.path))
   }
-  return operations.every(addsOnlyToLog) ? log : undefined
+  if (operations.every(addsOnlyToLog)) return log
+  const isSegment = ({ path }: Operation): boolean =>
+    parentOf(path) === parentOf(log) && nameOf(path).startsWith('segment-')
+  const addsJobsOnly = operations.every((one) => addsOnlyToLog(one) || isSegment(one))
+  return addsJobsOnly && isConversion(log, operations) ? log : undefined
 }
 
 /** True if the multi takes the compaction lock, or checks it. */

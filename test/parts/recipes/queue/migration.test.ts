@@ -297,6 +297,10 @@ inBoth('close waits for a put that a conversion holds back', async (t, scene) =>
 test('the jobs of a queue beyond its share of the state are converted', async (t) => {
   const { zk } = await oneVoter(t)
   const values = numbers(9).map((n) => n.repeat(100_000))
-  await writeOld(zk, PATH, values.map((value, at) => [`temporary/item-0100-1.${at}`, value]))
+  await writeOld(
+    zk,
+    PATH,
+    values.map((value, at) => [`temporary/item-0100-1.${at}`, value]),
+  )
   t.true((await valuesIn(queueOf(zk), 'waiting')).join() === values.join())
 })
