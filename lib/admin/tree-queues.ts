@@ -31,6 +31,8 @@ import { inSlices } from './slices.js'
 
 /** The table of such a log is built within a few ms. */
 const SHORT_LOG_BYTES = 128 * 1024
+/** A scan keeps at most this many tables for the next one, because each takes some KiB. */
+const KEPT_MAX = 10_000
 
 interface Found {
   readonly extras: QueueExtras
@@ -46,6 +48,7 @@ export class TreeQueues {
   readonly #wall: () => number
   readonly #session: Session | undefined
   readonly #found = new Map<string, Found>()
+  #kept = 0
 
   constructor(znodes: WholeState['znodes'], wall: () => number, session: Session | undefined) {
     this.#znodes = znodes
@@ -103,7 +106,7 @@ export class TreeQueues {
     const path = joinPath(queue, LOG)
     const stat = znodes.get(path)?.stat
     const building = (stat && tables.get(stat)) ?? buildTable(znodes, path)
-    if (stat !== undefined) tables.set(stat, building)
+    if (stat !== undefined && this.#kept++ < KEPT_MAX) tables.set(stat, building)
     const table = await building
     const now = Math.max(this.#wall() + table.shiftMs, table.time)
     return surveyTable(queue, table, now, (owner) => !znodes.has(joinPath(path, `owner-${owner}`)))
