@@ -59,7 +59,10 @@ export async function putScheduled(
   else {
     // If the program has put a job with that id, it counts as the job of this time.
     const put = putCommand(data.length, { ...definition, id: jobIdOf(definition.id, time) })
-    await open.writes.sendWith(advance, put, data)
+    const writing = open.writes.sendWith(advance, put, data)
+    // One at a time, these batches would hold up the session's other writes for many round trips.
+    open.session.scope.held.submitAll()
+    await writing
   }
   if (log.isEnabled) logAdvance(session, queue, schedule, next)
 }

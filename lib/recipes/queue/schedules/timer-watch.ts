@@ -45,9 +45,9 @@ export function watchTimers(
     void load().catch((error: unknown) => codeOf(error) === 'CONNECTION_LOSS' || onEnd(error))
   const onEvent = ({ type, path }: WatchEvent): void => {
     if (parentOf(path) !== folder || generation === undefined) return
+    if (type !== 'NodeCreated' && type !== 'NodeDeleted') return
     changed?.add(nameOf(path))
-    if (type === 'NodeCreated' || type === 'NodeDeleted')
-      onName(nameOf(path), type === 'NodeCreated')
+    onName(nameOf(path), type === 'NodeCreated')
   }
   const stop = persistentWatch(session, folder, session.hasWholeTree ? 'subtree' : 'children', {
     onEvent,
