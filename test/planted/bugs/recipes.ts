@@ -29,12 +29,6 @@ export const RECIPES: readonly Bug[] = [
     checks: [{ kind: 'test', name: 'parts/recipes/clock-steps' }],
   },
   {
-    name: 'lost-job-stays-locked',
-    description: 'a job that has lost its lock does not unlock its item when it ends',
-    edits: [['recipes/queue/dequeuing/queue-item.js', 'this.#ownership.stopKeeping()', '']],
-    checks: [{ kind: 'test', name: 'parts/recipes/clock-steps' }],
-  },
-  {
     name: 'shared-release-lost',
     description: 'releases that share a write leave their znodes',
     edits: [['recipes/common/contender-znodes.js', '[op.delete(path)]', '[op.check(path)]']],
@@ -244,83 +238,5 @@ export const RECIPES: readonly Bug[] = [
     description: 'a subscriber is not told of the writes that a snapshot has skipped',
     edits: [['recipes/topic/topic-writes.js', 'isGap || setCount > 1 ||', 'isGap ||']],
     checks: [{ kind: 'recipe', name: 'topic', seed: 9 }],
-  },
-  {
-    name: 'requeue-loses',
-    description: 'a requeued item is deleted and not created again',
-    edits: [['recipes/queue/dequeuing/queue-item.js', '(place), creation]', '(place)]']],
-    checks: [{ kind: 'recipe', name: 'queue', seed: 2 }],
-  },
-  {
-    name: 'dead-letter-keeps-id',
-    description: 'a dead letter does not free its id',
-    edits: [
-      [
-        'recipes/queue/dequeuing/locked-item.js',
-        '=> [ ...removalWithMarkersOf(locked),',
-        "=> [...removalWithMarkersOf(locked).filter(({ path }) => !path.includes('/id=')),",
-      ],
-    ],
-    checks: [{ kind: 'recipe', name: 'queue-ids', seed: 1 }],
-  },
-  {
-    name: 'no-eviction',
-    description: 'the leader never evicts a result',
-    edits: [['core/tree/leader/eviction.js', 'return deletions;', 'return [];']],
-    checks: [{ kind: 'recipe', name: 'queue-eviction', seed: 1 }],
-  },
-  {
-    name: 'delay-not-shared',
-    description: 'a delay without space is known only to the session that has computed it',
-    edits: [['recipes/queue/consuming/retries.js', '<= RESERVED_FAILURES', '< 0']],
-    checks: [{ kind: 'recipe', name: 'queue-full-retries', seed: 1 }],
-  },
-  {
-    name: 'crash-count-decides',
-    description: 'a job is a dead letter after `deaths` crashes, whoever has caused them',
-    edits: [['recipes/queue/blame.js', ' && !hasOtherSuspects', '']],
-    checks: [{ kind: 'recipe', name: 'queue-blame', seed: 1 }],
-  },
-  {
-    name: 'suspects-of-one-queue',
-    description: 'the jobs of other queues are no suspects',
-    edits: [['recipes/queue/consuming/crashes.js', 'if (!isFound)', 'if (false)']],
-    checks: [{ kind: 'recipe', name: 'queue-blame', seed: 1 }],
-  },
-  {
-    name: 'old-crash-excuses',
-    description: 'any earlier crash of another job excuses a poison job',
-    edits: [['recipes/queue/consuming/crashes.js', 'changedZxid < since', 'false']],
-    checks: [{ kind: 'test', name: 'parts/recipes/queue/crash-backoff' }],
-  },
-  {
-    name: 'unexpired-suspect-ignored',
-    description: 'a job is blamed before the session of the culprit has expired',
-    edits: [['recipes/queue/consuming/crashes.js', 'isFresh ?', 'false ?']],
-    checks: [{ kind: 'test', name: 'parts/recipes/queue/crash-backoff' }],
-  },
-  {
-    name: 'crash-backoff-never-grows',
-    description: 'the backoff after each crash is that of the second one',
-    edits: [['recipes/queue/blame.js', 'CRASHES_MAX = 12', 'CRASHES_MAX = 2']],
-    checks: [{ kind: 'recipe', name: 'queue-blame', seed: 2 }],
-  },
-  {
-    name: 'crash-backoff-hidden',
-    description: 'a job that backs off after crashes is listed without a reason',
-    edits: [['recipes/queue/management/item-details.js', ' || isCrash', '']],
-    checks: [{ kind: 'recipe', name: 'queue-blame', seed: 1 }],
-  },
-  {
-    name: 'schedules-early',
-    description: 'a job is put shortly before its time',
-    edits: [
-      [
-        'recipes/queue/schedules/schedule-runner.js',
-        'Infinity) <= now)',
-        'Infinity) <= now + 500)',
-      ],
-    ],
-    checks: [{ kind: 'recipe', name: 'queue-schedules', seed: 1 }],
   },
 ]

@@ -7,13 +7,19 @@ import { startZooKeeper, zooKeeperMissing } from './apache-zookeeper.js'
 
 export const withApache: SkipFn = zooKeeperMissing() === undefined ? test.serial : test.serial.skip
 
-export async function start(t: ExecutionContext): Promise<Client> {
+/** Resolves with the function that opens a client. */
+export async function start(
+  t: ExecutionContext,
+  maxRequestBytes = 0xf_ffff,
+): Promise<() => Promise<Client>> {
   t.timeout(900_000)
-  // The usual heap is too small for the long listings.
-  const server = await startZooKeeper(['-Xmx1g'])
+  const server = await startZooKeeper(['-Xmx1g', `-Djute.maxbuffer=${maxRequestBytes}`])
   t.teardown(() => server.stop())
-  // Beside other tests, the server can be silent for a long time while it builds a listing.
-  const client = await connect(`127.0.0.1:${server.port}`, { sessionTimeout: 600_000 })
-  t.teardown(() => client.close())
-  return client
+  return async () => {
+    // Beside other tests, the server can be silent for a long time.
+    const options = { sessionTimeout: 600_000, maxRequestBytes }
+    const client = await connect(`127.0.0.1:${server.port}`, options)
+    t.teardown(() => client.close())
+    return client
+  }
 }

@@ -2,6 +2,6 @@
 import { start, withApache } from './large-heap.js'
 import { checkLongQueue } from './large-queues.js'
 
-withApache('a queue whose folders together exceed 64 MiB can be counted and cleared', async (t) => {
-  await checkLongQueue(t, await start(t), 33 * 2 ** 20)
+withApache('a queue whose values exceed 64 MiB can be counted and cleared', async (t) => {
+  await checkLongQueue(t, await start(t), 60_000, 1200)
 })

@@ -1,7 +1,11 @@
-// Large jobs at Apache ZooKeeper.
+// Large jobs, and a small `jute.maxbuffer`, at Apache ZooKeeper.
 import { start, withApache } from './large-heap.js'
-import { checkLargeJobs } from './large-queues.js'
+import { checkLargeJobs, checkLongQueue } from './large-queues.js'
 
-withApache('a job that is too large to be moved holds up no other', async (t) => {
-  await checkLargeJobs(t, await start(t))
+withApache('the largest job can be requeued, fail, be retried and keep a result', async (t) => {
+  await checkLargeJobs(t, await (await start(t))())
+})
+
+withApache('a queue whose jobs exceed jute.maxbuffer can be read and emptied', async (t) => {
+  await checkLongQueue(t, await start(t, 64 * 1024), 3000, 50)
 })

@@ -7,23 +7,18 @@ import { join } from 'node:path'
 import { connect } from '../../../lib/client/index.js'
 import type { Client } from '../../../lib/client/index.js'
 import { ZOOKEEPER_SEQUENCE_HIGH as HIGH } from '../../../lib/core/protocol/sequence.js'
-import {
-  ZOOKEEPER_SEQUENCE_LAST as LAST,
-  nextNumberOf,
-} from '../../../lib/core/protocol/sequence.js'
+import { ZOOKEEPER_SEQUENCE_LAST as LAST } from '../../../lib/core/protocol/sequence.js'
 import { op } from '../../../lib/index.js'
 import { replaceData } from '../../../lib/recipes/common/requests.js'
 import { ClientSource } from '../../../lib/recipes/log/client-source.js'
 import { TopicSubscribers } from '../../../lib/recipes/topic/topic-subscribers.js'
-import { Lock, Semaphore, Store, Topic } from '../../../lib/recipes/index.js'
-import type { Queue } from '../../../lib/recipes/index.js'
+import { Lock, Queue, Semaphore, Store, Topic } from '../../../lib/recipes/index.js'
 import { linkOf } from '../../parts/client/simulated.js'
 import { snapshotOf } from '../../parts/convert/files.js'
 import { AGED_ZXID, USES, WRITES, agedTree, agesBelow } from '../../parts/recipes/old-age.js'
 import type { Ages } from '../../parts/recipes/old-age.js'
 import { startZooKeeper, zooKeeperMissing } from './apache-zookeeper.js'
 import type { ApacheServer } from './apache-zookeeper.js'
-import { PersistentQueue } from '../../parts/recipes/queue/item-kinds.js'
 
 const missing = zooKeeperMissing()
 const run = missing === undefined ? test.serial : test.serial.skip
@@ -38,7 +33,7 @@ const ACL = [{ perms: 31, scheme: 'ip', id: '127.0.0.1' }]
 
 const JOBS = ['0', '1', '2', '3', '4', '5']
 
-/** A queue without numbers, whose items are from its youth. */
+/** A queue that has a znode for each job, in a folder without numbers. */
 function oldItems(queue: string, label: string): Ages {
   const items = JOBS.map((job) => [
     `${queue}/items/${label}${job.padStart(10, '0')}`,
@@ -67,8 +62,8 @@ test.before(async () => {
     '/unaware/topic/topic-messages': { created: LAST },
     '/cut/store': { created: HIGH - 50 },
     '/cut/topic/topic-messages': { created: HIGH - 50 },
-    '/round/items': { created: LAST - 3 },
-    '/late/items': { created: LAST - 3 },
+    '/round/log': { created: LAST - 3 },
+    '/late/log': { created: LAST - 1 },
     ...oldItems('/requeued', 'item-0500-'),
     ...oldItems('/delayed', 'item-0500-after-1-'),
     '/gap/topic-messages': { created: LAST },
@@ -220,30 +215,30 @@ run('new holders wait for the last numbered one, and the znode keeps its ACL', a
   t.deepEqual([(await one.getData('/held')).data, (await one.getACL('/held')).acl], [data, ACL])
 })
 
-run('an item that is requeued for ever stops taking numbers', async (t) => {
+run('an item that is requeued for ever outlasts the numbers of its log', async (t) => {
   const client = await open(t)
-  const queue = new PersistentQueue(client, '/round')
-  await queue.put('item')
+  const queue = new Queue(client, '/round')
+  await queue.put('item', { id: 'item' })
   for (let round = 0; round < 5; round++) await (await queue.takeLocked()).requeue({ atEnd: true })
   t.is(String(await queue.take()), 'item')
-  t.is(nextNumberOf((await client.exists('/round/items'))!), LAST - 2)
+  t.is(await queue.get('item'), undefined)
 })
 
 run('a delayed item with one of the last numbers becomes due', async (t) => {
-  const queue = new PersistentQueue(await open(t), '/late')
+  const queue = new Queue(await open(t), '/late')
   await queue.put('item', { delay: 50 })
   t.is(String(await queue.take()), 'item')
 })
 
 run('old items that are requeued together after the last number all stay', async (t) => {
-  const queue = new PersistentQueue(await open(t), '/requeued')
+  const queue = new Queue(await open(t), '/requeued')
   const items = await Promise.all(JOBS.map(() => queue.takeLocked()))
   await Promise.allSettled(items.map((item) => item.requeue({ atEnd: true })))
   t.deepEqual(await takeJobs(queue, JOBS.length), JOBS)
 })
 
 run('old delayed items that become due together after the last number all arrive', async (t) => {
-  t.deepEqual(await takeJobs(new PersistentQueue(await open(t), '/delayed'), JOBS.length), JOBS)
+  t.deepEqual(await takeJobs(new Queue(await open(t), '/delayed'), JOBS.length), JOBS)
 })
 
 run('a lock whose path has a persistent child names the cause of its end', async (t) => {

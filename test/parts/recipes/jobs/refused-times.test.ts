@@ -43,7 +43,7 @@ for (const [when, timeZone, first, second] of STORED) {
     )
     const nextAt = Date.parse(first)
     const definition = checkDefinition('a', when, { timeZone })
-    const rest = { data: Buffer.of(), isTemporary: false, revision: '1', lastAt: 0, skipped: 0 }
+    const rest = { data: Buffer.of(), revision: '1', lastAt: 0, skipped: 0 }
     for (const folder of ['schedules', 'timers']) await zk.createPath(`/q/${folder}`, '')
     await zk.multi(scheduleWrites('/q', { ...rest, definition, nextAt }, 'create'))
     const settled = [['2020-01-01T00:00Z', '2030-01-01T00:00Z']]

@@ -38,8 +38,8 @@ export type Change =
   | { readonly kind: 'remove' | 'retry' | 'hasten'; readonly data: string }
   | ({ readonly data: string; readonly run: string } & (
       | { readonly kind: 'complete'; readonly kept: Kept | undefined; readonly result: Result }
-      | { readonly kind: 'fail' | 'bury' | 'release' | 'requeue' }
-      | { readonly kind: 'expire'; readonly backoffMs: number }
+      | { readonly kind: 'fail' | 'bury' | 'release' | 'requeue' | 'expire' }
+      | { readonly kind: 'backOff'; readonly backoffMs: number }
       | { readonly kind: 'progress'; readonly value: unknown }
     ))
 
@@ -71,7 +71,7 @@ export interface Row {
   readonly run: string | undefined
 }
 
-const WITH_BYTES = new Set(['put', 'replace', 'complete', 'fail', 'expire', 'bury', 'move'])
+const WITH_BYTES = new Set(['put', 'replace', 'complete', 'fail', 'backOff', 'bury', 'move'])
 
 export class ChangeReader {
   /** It has had every batch, and no checkpoint. */
@@ -191,7 +191,9 @@ function changesOf(
     case 'bury':
       return [{ kind: command[0], ...inRun(command[2], command[3]) }]
     case 'expire':
-      return [{ kind: 'expire', ...inRun(command[2], command[3]), backoffMs: command[4] }]
+      return [{ kind: 'expire', ...inRun(command[1], command[2]) }]
+    case 'backOff':
+      return [{ kind: 'backOff', ...inRun(command[2], command[3]), backoffMs: command[4] }]
     case 'release':
       return [
         { kind: command[3] === null ? 'release' : 'requeue', ...inRun(command[1], command[2]) },

@@ -332,7 +332,7 @@ export class QueueModel {
    * was replaced or cancelled.
    */
   unlock(item: Item): Item {
-    this.cancelled = this.cancelled.filter((other) => other !== item)
+    this.cancelled = this.cancelled.filter(({ number }) => number !== item.number)
     return this.#change(item, { holder: undefined, isReplaced: false, progress: undefined })
   }
 
@@ -342,12 +342,15 @@ export class QueueModel {
     this.cancelled = this.cancelled.map((other) => (other === item ? orphan : other))
   }
 
-  /** blame-model.ts has the rules for the backoff. */
-  crash(item: Item, backoffMs: number): void {
+  crash(item: Item): void {
+    this.backOff(item.isReplaced ? item : this.#change(item, { deaths: item.deaths + 1 }), 0)
+  }
+
+  /** blame-model.ts has the rules for that time. */
+  backOff(item: Item, backoffMs: number): void {
     const unlocked = this.unlock(item)
-    if (item.isReplaced) return
-    const [deaths, dueAt] = [item.deaths + 1, this.now + backoffMs]
-    this.#change(unlocked, { deaths, dueAt, awaitsRetry: false, isRepeat: true })
+    if (!item.isReplaced)
+      this.#change(unlocked, { dueAt: this.now + backoffMs, awaitsRetry: false, isRepeat: true })
   }
 
   report(item: Item, progress: string | undefined): void {

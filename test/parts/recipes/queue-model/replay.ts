@@ -323,11 +323,12 @@ class Replay {
     this.#onUnlock(item)
     if (change.kind === 'expire') {
       ensure(item.holder.isGone, () => `${data} has got a crash, although its owner lives`)
-      ensure(
-        change.backoffMs === 0 || item.deaths > 0,
-        () => `${data} backs off after its first crash`,
-      )
-      return model.crash(item, change.backoffMs)
+      return model.crash(item)
+    }
+    if (change.kind === 'backOff') {
+      const isDue = run === undefined && (item.deaths >= 2 || item.isReplaced)
+      ensure(isDue, () => `${data} backs off after ${item.deaths} crashes`)
+      return model.backOff(item, change.backoffMs)
     }
     const isCancelled = model.cancelled.includes(item)
     // A fault may take the job from its function before the outcome is stored.
@@ -336,7 +337,7 @@ class Replay {
     this.#outcomes.onEnd(item, run)
     if (change.kind === 'complete') return this.#complete(item, run, change)
     if (isCancelled) return model.unlock(item)
-    const isBlamed = kind === 'bury' && item.deaths >= model.options.deaths
+    const isBlamed = kind === 'bury' && (item.deaths >= model.options.deaths || item.isReplaced)
     const ending = run?.ending ?? (isBlamed ? 'bury' : undefined)
     ensure(ending !== undefined && ending !== 'done', () => `${kind} of ${data} after ${ending}`)
     if (typeof ending === 'number') model.requeue(item, ending)

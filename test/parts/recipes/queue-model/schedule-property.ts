@@ -9,6 +9,7 @@
  */
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
 import { op } from '../../../../lib/index.js'
+import type { Op } from '../../../../lib/index.js'
 import { sleep } from '../../../../lib/recipes/common/wait-for.js'
 import { Queue } from '../../../../lib/recipes/index.js'
 import { insideOf } from '../../../../lib/testing/ensemble.js'
@@ -211,11 +212,10 @@ class SchedulesSubject implements Subject<Coordinator> {
 }
 
 /** Makes the session's multis behave as at Apache ZooKeeper. */
-function compareOnlyVersions({ access }: Coordinator): void {
-  const rewrite = access.rewrite.bind(access)
-  access.rewrite = (ops, signal) =>
-    rewrite(
-      ops.map((one) => (one.kind === 'check' ? op.check(one.path, one.version) : one)),
-      signal,
-    )
+function compareOnlyVersions({ access, patient }: Coordinator): void {
+  const [rewrite, multi] = [access.rewrite.bind(access), patient.multi.bind(patient)]
+  const weakened = (ops: readonly Op[]): Op[] =>
+    ops.map((one) => (one.kind === 'check' ? op.check(one.path, one.version) : one))
+  access.rewrite = (ops, signal) => rewrite(weakened(ops), signal)
+  patient.multi = (ops, options) => multi(weakened(ops), options)
 }

@@ -8,12 +8,12 @@ import { dueTimes, firstTime } from '../../../../lib/recipes/queue/schedules/sch
 import { warningsLike } from '../../../support.js'
 import { namesIn, watchesOf } from '../support.js'
 import { fail, oneVoter, permit, work } from './small-state.js'
-import { HOUR_MS } from './support.js'
+import { HOUR_MS, UNUSED_MS } from './support.js'
 
 const EVERY = { every: 1000 }
 
 function due(definition: Definition, nextAt: number, now: number, since = 0): unknown[] {
-  const rest = { data: Buffer.of(), isTemporary: false, revision: '1', lastAt: 0, skipped: 0 }
+  const rest = { data: Buffer.of(), revision: '1', lastAt: 0, skipped: 0 }
   const times = dueTimes({ ...rest, definition, nextAt }, { now, since })
   return [times.time, times.nextAt]
 }
@@ -48,7 +48,7 @@ test('a scheduled time is missed if it precedes the worker, or is more than a mi
   t.deepEqual(due({ ...rare, missed: 'once' }, 100, 60_101), [100, 100_100])
 })
 
-test('a scheduled job has the options of its schedule and of its queue', async (t) => {
+test('a scheduled job has the options of its schedule', async (t) => {
   const { world, zk, queue } = await oneVoter(t)
   const options = { priority: 7, key: 'k', attempts: 2, retryDelay: 300 }
   await new Queue(zk, '/q').schedule('a', EVERY, 'data', options)
@@ -58,13 +58,12 @@ test('a scheduled job has the options of its schedule and of its queue', async (
   await world.advance(1150)
   const job = (await queue.get(id))!
   t.like(job, { priority: 7, key: 'k', error: 'data' })
-  t.regex(job.path, /^\/q\/temporary\//)
   t.is(Number(job.dueAt) - Number(job.failedAt), 300)
   await world.advance(400)
   t.like(await queue.get(id), { state: 'dead', attempts: 2 })
   await stop()
   queue.close()
-  await world.advance(1500)
+  await world.advance(UNUSED_MS)
   t.like(await queue.schedules(), [{ ...options, lastAt: nextAt }])
   t.is(watchesOf(zk), 0)
 })
@@ -160,7 +159,7 @@ test('a date that was stored too late keeps its job, although its time has passe
   const when = date.slice(0, 19)
   const options = { missed: 'skip', timeZone: 'Asia/Tokyo' } as const
   const definition = checkDefinition('a', when, options)
-  const rest = { data: Buffer.of(), isTemporary: false, revision: '1', lastAt: 0, skipped: 0 }
+  const rest = { data: Buffer.of(), revision: '1', lastAt: 0, skipped: 0 }
   for (const folder of ['schedules', 'timers']) await zk.createPath(`/q/${folder}`, '')
   await zk.multi(scheduleWrites('/q', { ...rest, definition, nextAt }, 'create'))
   await queue.schedule('a', when, '', options)

@@ -3,10 +3,11 @@ import test from 'ava'
 import { acl, op } from '../../../../lib/index.js'
 import type { Coordinator, Session } from '../../../../lib/index.js'
 import { Queue } from '../../../../lib/recipes/index.js'
+import type { QueueItem } from '../../../../lib/recipes/index.js'
 import { warningsLike } from '../../../support.js'
 import { simulated } from '../../client/simulated.js'
 import { codeOf, namesIn, scene, stepClock } from '../support.js'
-import { HOUR_MS, valuesIn, withVoters } from './support.js'
+import { HOUR_MS, stepServers, valuesIn, withVoters, work as startWorker } from './support.js'
 
 const inBoth = withVoters(1)
 
@@ -96,16 +97,36 @@ test('a late put fails after unschedule and schedule, at a server that compares 
   const { world, client, other } = await simulated(t)
   const queue = new Queue(other, '/jobs')
   await queue.schedule('a', SECONDLY, 'old')
-  const rewrite = client.access.rewrite.bind(client.access)
-  client.access.rewrite = async (ops) => {
-    client.access.rewrite = rewrite
+  const multi = client.patient.multi.bind(client.patient)
+  let isLate = false
+  client.patient.multi = async (ops, options) => {
+    if (isLate || !ops.some(({ path }) => path.includes('/timers/'))) return multi(ops, options)
+    isLate = true
     await Promise.all([queue.unschedule('a'), queue.schedule('a', SECONDLY, 'new')])
-    await queue.put('first', { id: 'creates the folders' })
-    return rewrite(ops.map((one) => (one.kind === 'check' ? op.check(one.path, one.version) : one)))
+    return multi(ops.map((one) => (one.kind === 'check' ? op.check(one.path, one.version) : one)))
   }
   const jobs = work(new Queue<Coordinator>(client, '/jobs'))
-  await world.until(() => jobs.length === 2)
-  t.deepEqual(jobs, ['first', 'new'])
+  await world.until(() => jobs.length === 1)
+  t.deepEqual([jobs, isLate], [['new'], true])
+})
+
+test('a distant worker puts many due jobs in a few round trips, and ends its own meanwhile', async (t) => {
+  const { world, client, other, machine } = await simulated(t, { size: 1 })
+  const queue = new Queue(other, '/jobs')
+  const ids = Array.from({ length: 128 }, (_, at) => String(at))
+  await Promise.all(ids.map((id) => queue.schedule(id, { every: HOUR_MS }, '')))
+  stepServers(world, HOUR_MS)
+  machine.delayMs = { up: 25, down: 25 }
+  const endsMs: number[] = []
+  const job = async (_: string, item: QueueItem<Coordinator>): Promise<void> => {
+    const begunAt = world.now
+    await item.done()
+    endsMs.push(world.now - begunAt)
+  }
+  startWorker(new Queue<Coordinator>(client, '/jobs'), job, { concurrency: 100 })
+  await world.advance(4000)
+  t.is(endsMs.length, ids.length)
+  t.true(Math.max(...endsMs) < 1000)
 })
 
 inBoth('a job that has the id of a time counts as its job', async (t, { world, queue, worker }) => {

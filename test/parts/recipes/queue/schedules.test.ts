@@ -1,8 +1,7 @@
 // A queue's stored schedules. ../queue-model/schedule-property.ts checks them under faults.
 import type { Coordinator } from '../../../../lib/index.js'
 import type { Queue } from '../../../../lib/recipes/index.js'
-import { namesIn } from '../support.js'
-import { inBoth } from './support.js'
+import { inBoth, leftoversIn } from './support.js'
 
 /** Starts a worker, and returns the growing list of its jobs' data. */
 function work(queue: Queue<Coordinator>): string[] {
@@ -24,7 +23,7 @@ inBoth('each time puts one job, until unschedule', async (t, { world, zk, queue,
   t.like(await worker.schedules(), [{ id: 'a', when: '* * * * * *', timeZone: 'UTC' }])
   t.deepEqual(await Promise.all([queue.unschedule('a'), queue.unschedule('a')]), [true, false])
   await world.advance(20_000)
-  t.deepEqual([jobs.length, namesIn(zk, '/jobs')], [5, []])
+  t.deepEqual([jobs.length, leftoversIn(zk)], [5, []])
 })
 
 inBoth(

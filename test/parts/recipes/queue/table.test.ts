@@ -60,6 +60,21 @@ test('an id is in use until its job ends', (t) => {
   ])
 })
 
+test('a put beyond its bound is refused, and an empty table starts its numbers again', (t) => {
+  const { apply } = start()
+  const bounded = (id: string): Command => ['put', 5, id, null, 1, 0, null, 1]
+  t.deepEqual(apply(bounded('a'), bounded('a'), bounded('b')), [1, 0, 'full'])
+  apply(['cancel', 'a', false])
+  t.deepEqual(apply(bounded('b')), [1])
+})
+
+test('an adopted job loses an id that is in use', (t) => {
+  const { apply, table } = start()
+  const job = { id: 'a', priority: 1, createdAt: 1, queuedAt: 1, turn: 1, valueBytes: 0 }
+  apply(put('a'), ['adopt', 0, { jobs: [job] }])
+  t.deepEqual([table.find('a')?.number, table.jobs.size], [1, 2])
+})
+
 test('a take gets only jobs that are waiting, due and the first of their key', (t) => {
   const { apply, clock } = start()
   apply(put('a', 'k'), put('b', 'k'), put('c', null, 10), put('d'))
@@ -95,7 +110,31 @@ test('only the present run can end a job, except by a success after a crash', (t
   t.deepEqual(apply(['fail', 0, 1, '5', 0, 0], ['complete', 0, 1, 'earlier', '5']), [true, false])
 })
 
-test('a job keeps its time, its failures and its crashes wherever it moves', (t) => {
+test('a run stores its progress and its excuse, and a crash its survival and its verdict', (t) => {
+  const { apply, table } = start()
+  const survive: Command = ['survive', 1, '1', '1']
+  apply(put('a'), take())
+  apply(['progress', 1, '1', 'half'], ['excuse', 'ann'])
+  t.like(table.find('a')?.run, { progress: 'half', isExcused: true })
+  t.deepEqual(apply(['expire', 1, '1'], survive, survive, take()), [true, true, false, [1]])
+  apply(['backOff', 0, 1, '3', 10, true])
+  t.like(table.find('a')?.crash, { survivals: 1, stage: 'open' })
+})
+
+test('a job is removed only in the version and the state in which it was found', (t) => {
+  const { apply } = start()
+  apply(put('a'), put('b'), take(1))
+  t.deepEqual(
+    apply(
+      ['remove', 1, '1', 'waiting'],
+      ['remove', 2, '0', 'waiting'],
+      ['remove', 2, '1', 'waiting'],
+    ),
+    [false, false, true],
+  )
+})
+
+test('a job keeps its failures and its crashes wherever it moves, until it is replaced', (t) => {
   const { apply, table, clock, free } = start()
   apply(put('a'), put('b'), take(1))
   apply(['fail', 4, 1, '1', 0, 0], take(1))
@@ -104,6 +143,8 @@ test('a job keeps its time, its failures and its crashes wherever it moves', (t)
   apply(['release', 1, '3', 0])
   t.like(table.find('a'), { createdAt: 1_000_000, failures: 1, crashes: 1 })
   t.is(free(), 'ba')
+  apply(['replace', 7, 'a', null, 100, null, false])
+  t.like(table.find('a'), { createdAt: 1_000_000, failures: 0, crashes: 0 })
 })
 
 test('a job that is replaced while it runs, runs again with the new value', (t) => {

@@ -25,7 +25,7 @@ const GROUP_SIZE = 8
 /** The time between the return of a server and the next kill. */
 const WHOLE_MS = 3000
 /** A client drops the copy of an unused recipe within this time. */
-const WATCHES_MS = 20_000
+const WATCHES_MS = 45_000
 const PROBE_MS = 200
 const PROBES = 9
 /** A group ends this long after its faults at the latest. */

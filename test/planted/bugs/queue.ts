@@ -1,0 +1,237 @@
+/** One bug for each stored rule of a queue, and for the decisions of workers that a model guards. */
+import type { Bug, Check } from '../bug.js'
+
+const TABLE_TEST: Check = { kind: 'test', name: 'parts/recipes/queue/table' }
+const CRASH_TEST: Check = { kind: 'test', name: 'parts/recipes/queue/crash-backoff' }
+
+/** @param file Below `recipes/queue/`, without `.js`. */
+function bug(
+  name: string,
+  description: string,
+  edit: [file: string, from: string, to: string],
+  check: Check,
+): Bug {
+  const [file, from, to] = edit
+  return { name, description, edits: [[`recipes/queue/${file}.js`, from, to]], checks: [check] }
+}
+
+function rule(name: string, description: string, from: string, to: string): Bug {
+  return bug(name, description, ['table/job-table', from, to], TABLE_TEST)
+}
+
+function seedOf(name: string, seed: number): Check {
+  return { kind: 'recipe', name, seed }
+}
+
+export const QUEUE_RULES: readonly Bug[] = [
+  rule(
+    'id-twice',
+    'a put ignores that its id is in use',
+    'id !== null && this.byId.has(id)',
+    'false',
+  ),
+  rule('no-max-length', 'a put ignores the bound of the length', '>= maxLength', '< 0'),
+  rule(
+    'numbers-remembered',
+    'an empty table remembers its last number',
+    'this.jobs.size === 0',
+    'false',
+  ),
+  rule('replace-other-key', 'a replacement ignores another key', 'key !== job.key', 'false'),
+  rule(
+    'replace-keeps-counts',
+    'a replacement keeps the failures',
+    'job.failures = job.crashes =',
+    'job.crashes =',
+  ),
+  rule(
+    'replace-loses-place',
+    'a replacement with a delay goes to the end',
+    'job.queuedAt <= this.time',
+    '!delayMs && job.queuedAt <= this.time',
+  ),
+  rule(
+    'replaced-run-counts',
+    'the run of an old value completes the new one',
+    'isReplaced: true',
+    '',
+  ),
+  rule('take-in-pause', 'a take ignores a pause', 'this.pausedUntil > this.time', 'false'),
+  rule('take-early', 'a take ignores the due time', 'job.dueAt > this.time', 'false'),
+  rule(
+    'take-beside-key',
+    'a take ignores the earlier jobs of a key',
+    'job.previous !== undefined',
+    'false',
+  ),
+  rule('take-too-many', 'a take gets all offered jobs', 'taken.length < count', 'true'),
+  rule(
+    'pause-shortened',
+    'a pause shortens a longer one',
+    'Math.max(this.pausedUntil, this.time',
+    'Math.max(0, this.time',
+  ),
+  rule(
+    'any-run-ends',
+    'an earlier run can end the present one',
+    'job?.run?.id === run',
+    'job?.run',
+  ),
+  rule(
+    'any-version-fits',
+    'a command applies to a job that has changed since',
+    'job?.version === version',
+    'job',
+  ),
+  rule(
+    'no-late-success',
+    'a success does not count after a crash',
+    "late?.state === 'waiting'",
+    'false',
+  ),
+  rule('no-backoff', 'a failed job is due at once', 'this.time + backoffMs', 'this.time'),
+  rule('crash-uncounted', 'a crash is not counted', 'job.crashes += 1', ''),
+  rule('verdict-lost', 'a verdict never stays open', "isOpen ? 'open'", "false ? 'open'"),
+  rule(
+    'survivals-unbounded',
+    'a job has more survivals than crashes',
+    'job.crash.survivals === job.crashes',
+    'false',
+  ),
+  rule('excuse-lost', 'an excuse is not stored', 'isExcused: true', ''),
+  rule(
+    'dead-letter-lost',
+    'a job is deleted instead of becoming a dead letter',
+    "this.end(job, 'dead')",
+    'this.delete(job)',
+  ),
+  rule(
+    'requeue-stays',
+    'a requeue does not move its job to the end',
+    'if (delayMs !== null) this.#moveToEnd',
+    'if (false) this.#moveToEnd',
+  ),
+  rule(
+    'leave-frees-all',
+    'an owner that leaves releases the jobs of others',
+    'command[1]) this.#release',
+    'run.owner) this.#release',
+  ),
+  rule('progress-lost', 'progress is not stored', '{ progress: command[3] }', '{}'),
+  rule('cancel-running', 'a plain cancel removes a running job', '!evenIfRunning', 'false'),
+  rule('cancelled-run-counts', 'a cancelled job is completed', 'if (isCancelled)', 'if (false)'),
+  rule(
+    'earlier-result',
+    'the id of a removed job gives an earlier result',
+    "job.state === 'completed'",
+    'false',
+  ),
+  rule(
+    'remove-any-state',
+    'a clear removes a job that has started since',
+    'job?.state === command[3]',
+    'job !== undefined',
+  ),
+  rule(
+    'hasten-twice',
+    'each worker shortens a backoff again',
+    '(job?.retryDelayMs ?? 0) > command[4]',
+    'true',
+  ),
+  rule(
+    'retry-loses',
+    'a retry deletes a dead letter whose id is in use',
+    "=== 0) return 'conflict'",
+    "=== -1) return 'conflict'",
+  ),
+  rule('trim-young', 'a trim removes a job that has just ended', 'ageMs < ageMsMin', 'false'),
+  rule('move-stale', 'a move brings back a replaced value', 'old.start !== start', 'false'),
+  rule('adopted-id-twice', 'an adopted job keeps an id that is in use', 'isTaken ?', 'false ?'),
+  rule(
+    'change-in-snapshot',
+    'a checkpoint has a take that came after its position',
+    "this.beforeChange(job); job.state = 'running'",
+    "job.state = 'running'",
+  ),
+]
+
+export const QUEUE_WORKERS: readonly Bug[] = [
+  bug(
+    'priority-ignored',
+    'a worker offers jobs whatever their priority',
+    ['table/job-order', 'left.priority - right.priority || left.queuedAt', 'left.queuedAt'],
+    seedOf('queue', 1),
+  ),
+  bug(
+    'repeats-starve',
+    'repeats never alternate with first attempts',
+    ['table/job-order', 'STARVING_MS = 2000', 'STARVING_MS = Infinity'],
+    seedOf('queue', 1),
+  ),
+  bug(
+    'checkpoint-without-history',
+    'a checkpoint lacks the history of a job',
+    ['table/job', "'history',", ''],
+    seedOf('queue', 1),
+  ),
+  bug(
+    'segments-stay',
+    'the values of finished jobs are never deleted',
+    ['stored/segments', 'names.map((name) => op.delete', '[].map((name) => op.delete'],
+    seedOf('queue', 1),
+  ),
+  bug(
+    'cancel-overtakes',
+    "the second try of a cancel comes after the session's later put",
+    ['queue', 'queue.calls === calls', 'true'],
+    seedOf('queue', 71),
+  ),
+  bug(
+    'dead-letter-keeps-id',
+    'a job does not free its id when it ends',
+    ['table/job-records', 'this.byId.delete(job.id)', ';'],
+    seedOf('queue-ids', 1),
+  ),
+  bug(
+    'lost-job-stays-locked',
+    'a job that was lost is not released when its function ends',
+    ['working/attempt', "!isBusy && this.#state === 'lost'", 'false'],
+    { kind: 'test', name: 'parts/recipes/clock-steps' },
+  ),
+  bug(
+    'crash-count-decides',
+    'a job is a dead letter after `deaths` crashes, whoever has caused them',
+    ['working/blame', '&& !hasOtherSuspects', ''],
+    seedOf('queue-blame', 1),
+  ),
+  bug(
+    'crash-backoff-never-grows',
+    'the backoff after each crash is that of the second one',
+    ['working/blame', 'CRASHES_MAX = 12', 'CRASHES_MAX = 2'],
+    CRASH_TEST,
+  ),
+  bug(
+    'suspects-ignored',
+    'the jobs of other crashed workers are no suspects',
+    ['working/suspects', 'path !== ownPath && isRecent(stat)', 'false'],
+    seedOf('queue-blame', 1),
+  ),
+  bug(
+    'old-crash-excuses',
+    'any earlier crash of another job excuses a poison job',
+    ['working/suspects', '&& isRecent(stat)', ''],
+    CRASH_TEST,
+  ),
+  bug(
+    'unexpired-suspect-ignored',
+    'a job is blamed before the session of the culprit has expired',
+    ['working/crashes', "startedAt, stage === 'new'", 'startedAt, false'],
+    CRASH_TEST,
+  ),
+  bug(
+    'schedules-early',
+    'a job is put shortly before its time',
+    ['schedules/schedule-runner', 'Infinity) <= now)', 'Infinity) <= now + 500)'],
+    seedOf('queue-schedules', 1),
+  ),
+]
