@@ -71,10 +71,8 @@ const EXEMPT = {
  * `<kind> <title of the row>` of a violation.
  */
 const UNAVOIDABLE = [
-  // The names of an item's locks and errors are longer than its own, and all releases refuse a path
-  // of over 4,096 bytes. The names of `open` leave space for them.
-  /^\w+ Queue\.constructor: path/,
-  // The same holds for the znode with which a client subscribes.
+  // The znode with which a client subscribes has a longer path, and all releases refuse a path of
+  // over 4,096 bytes. The names of `open` leave space for it.
   /^client Topic\.constructor: path/,
   // `update` must send a condition with the value. So the last few bytes that `set` fits into a
   // server's buffer are too many.
