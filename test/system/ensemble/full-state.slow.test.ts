@@ -146,7 +146,7 @@ test.serial(
     const queue = shared.queue('mails')
     await Promise.allSettled(Array.from({ length: 9000 }, () => queue.put('a mail')))
     const { waiting } = await queue.counts()
-    t.true(waiting > 5000 && waiting < 9000)
+    t.true(waiting > 4000 && waiting < 9000)
     await fillRest(shared)
     queue.work(() => Promise.reject(LONG_ERROR), { attempts: 2, retryDelay: 1, concurrency: 2000 })
     await allBuried(queue, waiting)

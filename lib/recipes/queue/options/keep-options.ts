@@ -29,8 +29,8 @@ export interface KeepDead {
  * The retention of completed jobs, with a `count` or an `age`. A job is deleted soon after it
  * exceeds a bound, or if the queue's completed jobs take more than a quarter of the state's limit.
  *
- * The bounds are no promise. If the state or a store has no space for new data, the oldest
- * completed jobs of all queues are deleted first.
+ * The bounds are no promise. As the state or the heap fills up, each queue keeps fewer completed
+ * jobs, and deletes the oldest.
  */
 export interface KeepCompleted {
   /**

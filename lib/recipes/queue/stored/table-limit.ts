@@ -15,7 +15,7 @@ const SEGMENT_BYTES = 50
  * The tables of all queues may take this share of the state's limit. Each leaves as much of it free
  * as it takes, so one queue gets a half, and a short queue always fits.
  */
-const STATE_SHARE = 0.4
+const STATE_SHARE = 0.3
 /** In the heap's budget, a table leaves this part of its own size free. */
 const HEAP_LEFT = 0.5
 /** A table of this size always fits, because caches may have filled the heap's budget. */

@@ -113,7 +113,7 @@ test('tiny jobs leave space for their checkpoint, and for those of other queues'
   await queue.put('', { id: 'a' })
   t.like(await putUntilFull(queue), { code, path: '/q' })
   const { waiting } = await queue.counts()
-  t.true(waiting > 1900 && waiting < 2200, `${waiting}`)
+  t.true(waiting > 1400 && waiting < 1700, `${waiting}`)
   t.is(await queue.put('', { id: 'a' }), undefined)
   const other = new Queue(zk, '/other')
   await putUntilFull(other)
