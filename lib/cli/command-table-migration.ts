@@ -22,7 +22,7 @@ function exportCommand(client: OptionTable, files: OptionTable): Command {
 kind, versions, sequence counter and quota are printed only if they are set. Ephemerals are omitted.
 The last line shows that the export is complete.`,
     options: {
-      plain: { help: 'leave out versions, sequence counters, quotas and due times' },
+      plain: { help: 'leave out versions, sequence counters and quotas' },
       ...client,
       ...files,
       ...JSON_OPTION,

@@ -35,8 +35,8 @@ export function segmentWriteOf(operations: readonly Operation[]): SegmentWrite |
 }
 
 /**
- * True if the multi deletes a znode in another folder of the queue. Its segments then have jobs that
- * were stored there (recipes/queue/migration/), and it must never be refused for their size.
+ * True if the multi deletes a znode in another folder of the queue. Its segments then have jobs
+ * that were stored there (recipes/queue/migration/), and it must never be refused for their size.
  */
 function isConversion(log: string, operations: readonly Operation[]): boolean {
   return operations.some(({ kind, path }) => {

@@ -145,7 +145,7 @@ test.serial('a queue is exported before its conversion, and runs at once elsewhe
   t.is(code, 0, stderr)
   await eventually('all jobs have run', () => runs.length === 50)
   t.true(runs.every((value, at) => value === String(at)))
-  t.is(String(zk.getDataSync(`${PATH}/items/mine`).data), 'foreign')
+  t.is(String((await zk.getData(`${PATH}/items/mine`)).data), 'foreign')
 })
 
 test.serial('the export of a busy queue has each job that stays, once', async (t) => {

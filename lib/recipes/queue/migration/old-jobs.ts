@@ -69,8 +69,12 @@ export function parcelOfItem(item: Item, assumed: Assumptions): Parcel {
     note = { error: `${crashes} processes have died while processing this item` }
   }
   const hasStarted = failures + crashes > 0 || metadata.requeued === true || note !== undefined
+  const { id, key, priority, options } = identityOf(parsed, metadata)
   const job: PortableJob = {
-    ...identityOf(parsed, metadata),
+    id,
+    key,
+    priority,
+    options,
     createdAt: parsed.createdAt ?? (marker ?? znode).stat.ctime,
     // Within a priority, `items` comes before `temporary`, and a delayed job joins behind both.
     queuedAt: isDelayed ? stat.ctime + parsed.delayMs : Number(parsed.sequence === undefined),

@@ -184,6 +184,7 @@ export class OldQueue {
     // A record that has vanished stays among the paths. Its deletion fails, and the job is read
     // again with the delivery record that may have replaced it.
     const paths = [path, ...markers.filter((_, at) => found[at]), ...recordPaths]
-    return { ...parcelOfItem(item, assumed), paths }
+    const { job, value, note } = parcelOfItem(item, assumed)
+    return { job, value, note, paths }
   }
 }

@@ -61,10 +61,10 @@ export function pack(
   const data = parcels[0]?.value
   const large = largeName !== undefined && data?.length ? { name: largeName, data } : undefined
   const jobs = parcels.map(({ job, value, note }): AdoptedJob => ({
-    ...job,
     valueBytes: value.length,
     noteBytes: note?.length,
     valueSegment: large?.name,
+    ...job,
   }))
   const payload = Buffer.concat(
     parcels.flatMap(({ value, note }) => [...(large ? [] : [value]), ...(note ? [note] : [])]),

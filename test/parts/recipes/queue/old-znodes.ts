@@ -22,7 +22,9 @@ export async function writeOld(
   await Promise.all(writes)
 }
 
-/** Returns jobs whose values count from `'0'`, with the value as their id, and one of three keys. */
+/**
+ * Returns jobs whose values count from `'0'`, with the value as their id, and one of three keys.
+ */
 export function oldBacklog(count: number): OldZnode[] {
   return Array.from({ length: count }, (_, at): OldZnode[] => {
     const [id, key] = [`id=${at},`, `key=${at % 3},1.${at},`]
