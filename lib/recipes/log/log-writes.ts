@@ -136,7 +136,7 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
   enqueue(call: Write | Read): void {
     this.waiting.push(call)
     this.flush()
-    if (this.keepsOrder) this.log.session.scope.held.hold(this.#sendInOrder)
+    if (this.keepsOrder) this.log.session.scope.held.hold(this.sendInOrder)
   }
 
   /**
@@ -182,7 +182,7 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
       this.#sentEarly = undefined
       await (sentEarly ?? this.#sendNext())
     }
-    this.log.session.scope.held.release(this.#sendInOrder)
+    this.log.session.scope.held.release(this.sendInOrder)
     this.#isBusy = false
   }
 
@@ -215,8 +215,11 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
     }
   }
 
-  /** Called before the session's next request, which must not overtake the waiting calls. */
-  readonly #sendInOrder = (): void => {
+  /**
+   * Sends the waiting calls now, if that keeps their order. Called before the session's next
+   * request, which must not overtake them.
+   */
+  readonly sendInOrder = (): void => {
     if (this.writer.retrying > 0) return
     // Only a write must finish loading the table at once. Syncs can be sent while the load
     // continues in slices.

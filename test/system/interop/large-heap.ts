@@ -13,7 +13,7 @@ export async function start(
   maxRequestBytes = 0xf_ffff,
 ): Promise<() => Promise<Client>> {
   t.timeout(900_000)
-  const server = await startZooKeeper(['-Xmx1g', `-Djute.maxbuffer=${maxRequestBytes}`])
+  const server = await startZooKeeper(['-Xmx1g', `jute.maxbuffer=${maxRequestBytes}`])
   t.teardown(() => server.stop())
   return async () => {
     // Beside other tests, the server can be silent for a long time.

@@ -61,8 +61,9 @@ export async function putScheduled(
     const put = putCommand(data.length, { ...definition, id: jobIdOf(definition.id, time) })
     const writing = open.writes.sendWith(advance, put, data)
     // One at a time, these batches would hold up the session's other writes for many round trips.
-    open.session.scope.held.submitAll()
-    await writing
+    // A client can send the others only after its first one.
+    open.writes.sendInOrder()
+    await writing.finally(open.writes.sendInOrder)
   }
   if (log.isEnabled) logAdvance(session, queue, schedule, next)
 }
