@@ -1,37 +1,26 @@
-/** Bugs by which an orderly end of a process counts as a crash of its jobs. */
+/** Bugs by which an orderly end of a process counts as a crash, or frees its jobs too early. */
 import type { Bug } from '../bug.js'
 
+const DISPATCHER = 'recipes/queue/working/dispatcher.js'
 const CHECKS = [{ kind: 'test', name: 'parts/recipes/queue/orderly-ends' }] as const
 
 export const ORDERLY_ENDS: readonly Bug[] = [
   {
-    name: 'will-not-revoked',
-    description: 'a shutdown removes the delivery records of its jobs, but leaves their wills',
-    edits: [
-      [
-        'recipes/queue/dequeuing/queue-item.js',
-        'else excuse(place)',
-        'else removeDeliveryRecord(place)',
-      ],
-    ],
+    name: 'runs-not-excused',
+    description: 'a shutdown does not excuse the runs of its jobs',
+    edits: [['recipes/queue/working/owners.js', 'isExcused !== true &&', '']],
     checks: CHECKS,
   },
   {
-    name: 'will-in-flight-not-revoked',
-    description: 'a shutdown forgets the locks that it has requested',
-    edits: [['recipes/queue/dequeuing/dequeue.js', 'requests.forEach(excuse)', 'undefined']],
+    name: 'running-jobs-released',
+    description: 'a shutdown releases jobs whose functions still run',
+    edits: [[DISPATCHER, "this.#tell('excuse')", "this.#tell('leave')"]],
     checks: CHECKS,
   },
   {
-    name: 'kept-will-not-revoked',
-    description: 'a lock that is kept through a step of the clock keeps its will',
-    edits: [['recipes/queue/dequeuing/queue-item.js', 'this.#ownership.isKept', 'false']],
-    checks: CHECKS,
-  },
-  {
-    name: 'executed-will-stays',
-    description: 'a session that survives a lapse leaves the records of its executed wills',
-    edits: [['recipes/queue/dequeuing/locked-item.js', 'hasLapsed || ', '']],
-    checks: CHECKS,
+    name: 'take-in-flight-not-excused',
+    description: 'a shutdown forgets the jobs that it has requested',
+    edits: [[DISPATCHER, '(this.#isTaking || this.#attempts.size > 0)', 'this.#attempts.size > 0']],
+    checks: [{ kind: 'test', name: 'parts/recipes/queue/queue-crashes' }],
   },
 ]

@@ -11,6 +11,7 @@
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
 import { Queue } from '../../../../lib/recipes/index.js'
 import type { QueueItem } from '../../../../lib/recipes/index.js'
+import { OpenQueue } from '../../../../lib/recipes/queue/stored/open-queue.js'
 import { insideOf } from '../../../../lib/testing/ensemble.js'
 import { FIRST_CLIENT } from '../property/clients.js'
 import type { Property, Subject, Trial, User } from '../property/frame.js'
@@ -23,7 +24,7 @@ const FAULT_MS = 12_000
 const END_MS = 1_800_000
 const DAY_MS = 86_400_000
 /** Workers notice a step of the clock within this time. */
-const NOTICE_MS = 31_000
+const NOTICE_MS = 2000
 const EPOCH = 1_700_000_000_000
 
 const hasFaults = (seed: number): boolean => seed % 4 === 0
@@ -31,7 +32,12 @@ const hasFaults = (seed: number): boolean => seed % 4 === 0
 export const queueBlameProperty: Property<Coordinator> = {
   name: 'queue-blame',
   clients: true,
-  optionsOf: (seed) => ({ faultMs: hasFaults(seed) ? FAULT_MS : 0, calmMs: END_MS }),
+  optionsOf: (seed) => ({
+    faultMs: hasFaults(seed) ? FAULT_MS : 0,
+    calmMs: END_MS,
+    // Most of the cost is the idle time of replicas. Clients are further processes.
+    ...(seed % 2 === 1 && { replicas: 1 }),
+  }),
   start: (trial) => new BlameSubject(trial),
 }
 
@@ -57,9 +63,7 @@ class BlameSubject implements Subject<Coordinator> {
     const { dice } = trial
     this.#trial = trial
     const deaths = dice.pick([1, 2, 2, 3, 5])
-    // A client finds only the queues beside its own.
-    const far = trial.hasClients ? '/blame/c' : '/elsewhere/c'
-    const paths = dice.chance(0.15) ? ['/blame/a'] : ['/blame/a', '/blame/b', far]
+    const paths = dice.chance(0.15) ? ['/blame/a'] : ['/blame/a', '/blame/b', '/elsewhere/c']
     this.#queues = paths.map((path) => ({ path, concurrency: dice.pick([1, 1, 3]), deaths }))
     const share = dice.pick([0, 0.5, 1])
     const homes = trial.hasClients ? [FIRST_CLIENT, FIRST_CLIENT, FIRST_CLIENT + 1] : [1]
@@ -68,7 +72,7 @@ class BlameSubject implements Subject<Coordinator> {
     const isMixed = dice.chance(0.9)
     this.#isNeverIdle = isMixed && dice.chance(0.3)
     for (let count = isMixed ? dice.range(1, 3) : 0; count > 0; count -= 1)
-      this.#add('healthy', { durationMs: dice.pick([1500, 25_000, 90_000]) })
+      this.#add('healthy', { durationMs: dice.pick([1500, 20_000, 70_000]) })
     for (let count = isMixed ? dice.range(1, 2) : 1; count > 0; count -= 1) {
       const kills = dice.pick(['its process', 'all processes'] as const)
       this.#add('poison', { durationMs: dice.pick([300, 300, 5000, 15_000]), kills })
@@ -166,7 +170,7 @@ class BlameSubject implements Subject<Coordinator> {
         job.crashes.length > 0 || this.#planned.includes(job) ? restOf(at) : Infinity,
       ),
     )
-    // Shorter backoffs include the wait for a verdict, which leaves other jobs time to finish.
+    // No suspect runs meanwhile, so the wait for a verdict can be skipped too.
     if (restMs > 2 * NOTICE_MS && restMs < Infinity && this.#isCalm) this.#skip(restMs - NOTICE_MS)
     if (this.#isNeverIdle || (this.#planned.length > 1 && user.dice.chance(0.05)))
       await this.#put(user, this.#add('new', { durationMs: user.dice.pick([100, 1200]) }))
@@ -243,8 +247,10 @@ class BlameSubject implements Subject<Coordinator> {
     return this.#trial.now() < END_MS ? undefined : `progress: these are left: ${texts.join(', ')}`
   }
 
-  /** Waits until the sessions have closed their indexes. */
-  finish(_: readonly Coordinator[], advance: (ms: number) => Promise<void>): Promise<void> {
+  /** Lets the sessions close their copies early, because most of the cost is idle time. */
+  finish(sessions: readonly Coordinator[], advance: (ms: number) => Promise<void>): Promise<void> {
+    for (const session of sessions)
+      for (const { path } of this.#queues) OpenQueue.of(session, path).unusedMs = 0
     return advance(6000)
   }
 

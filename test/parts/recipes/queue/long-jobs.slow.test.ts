@@ -159,7 +159,7 @@ test.serial(
     const runs: string[] = []
     const job = (data: Buffer): Promise<void> => (
       runs.push(String(data)),
-      new Promise(() => undefined)
+      String(data) === 'later' ? Promise.resolve() : new Promise(() => undefined)
     )
     const options = { attempts: 3, deaths: 2, onError: () => undefined }
     const work = (): unknown =>
