@@ -12,6 +12,7 @@ import { IMPLICIT_PARENT, KEPT } from '../../core/protocol/retention.js'
 import { FAILURE, FOLDERS, JOB_FOLDERS } from '../../recipes/queue/migration/old-format.js'
 import { queueOfOldJob, roleOf } from '../../recipes/queue/migration/old-format.js'
 import { CREATE_FLAGS } from '../../shell/jute/opcodes.js'
+import type { WriteOperation } from '../../shell/jute/operations.js'
 import { ignoreMissing } from '../commands/read.js'
 import { underChroot } from '../connect-string.js'
 import type { ZnodeReader } from '../connection/znode-reader.js'
@@ -23,6 +24,9 @@ import { refusalAt } from './import-scan.js'
 import { LOG, batchName, batchesOf, fetchOldContents, fetchTable } from './queue-contents.js'
 import { hasJobs, isSegment, jobsOf, joined, parcelOf, pauseOf, tableOf } from './queue-contents.js'
 import type { QueueContents } from './queue-contents.js'
+
+/** The value of a larger job gets a request of its own, which a server's default limit admits. */
+const REQUEST_BYTES = 1_000_000
 
 /** The lines of one queue that hold its jobs. */
 interface QueueLines {
@@ -60,13 +64,20 @@ export async function withQueueBatches(
       const create = (name: string, data: Uint8Array, flags = 0) =>
         ({ kind: 'create', path: joinPath(target, name), data, acl: log.acl, flags }) as const
       const data = Buffer.from(text)
+      const add = (name: string, operations: readonly WriteOperation[]): void => {
+        const line = { location, path: joinPath(path, name), data, acl: log.acl }
+        others.set(line.path, { ...line, retention: KEPT, request: { kind: 'multi', operations } })
+      }
+      const operations: WriteOperation[] = segments.map((segment) => create(...segment))
+      const bytes = segments.reduce((sum, [, segment]) => sum + segment.length, data.length)
+      if (bytes > REQUEST_BYTES) {
+        // A running process may delete a segment that no job refers to yet.
+        const check = { kind: 'check', path: operations.at(-1)!.path, version: -1 } as const
+        add(`${batchName(at)}-value`, operations.splice(-1, 1, check))
+      }
       // With the batch first, the leader would limit the queue to its share of the state.
-      const operations = [
-        ...segments.map((segment) => create(...segment)),
-        create(`${LOG}/queue-batch-`, data, CREATE_FLAGS.persistentSequential),
-      ]
-      const line = { location, path: joinPath(path, batchName(at)), data, acl: log.acl }
-      others.set(line.path, { ...line, retention: KEPT, request: { kind: 'multi', operations } })
+      const batch = create(`${LOG}/queue-batch-`, data, CREATE_FLAGS.persistentSequential)
+      add(batchName(at), [...operations, batch])
     }
     for (const loss of batches.length > 0 ? lossesOf(queue.lines) : [])
       losses.push({ ...loss, path: inTarget(loss.path) })
