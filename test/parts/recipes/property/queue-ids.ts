@@ -189,6 +189,7 @@ export const queueIdsProperty: Property = {
         return undefined
       },
       finish: async (sessions, advance) => {
+        if (sessions.length === 0) return
         const queue = new Queue(sessions.at(-1)!, PATH)
         for await (const { data } of queue.list('running')) trial.fail(`${String(data)} still runs`)
         const filter = ({ data }: { data: Buffer }): boolean => left.push(String(data)) > 0

@@ -215,6 +215,16 @@ export class Outcomes {
     if ((run.overranUntil ?? run.endedAt) <= this.#at) this.#active.delete(run)
   }
 
+  /** Returns the values that were the newest of a job in the caller's session during a call. */
+  ownProgressOf({ caller, beganAt }: Call): string[] {
+    return [...this.#attempts.keys()]
+      .filter((run) => run.consumer.caller === caller && run.endedAt >= beganAt)
+      .flatMap(({ reports }) =>
+        reports.filter((_, at) => (reports[at + 1]?.at ?? Infinity) >= beganAt),
+      )
+      .map(({ value }) => value)
+  }
+
   report(item: Item, run: Run | undefined, value: unknown): void {
     const at = run?.reports.findIndex((report) => report.value === value) ?? -1
     ensure(

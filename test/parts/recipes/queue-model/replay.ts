@@ -109,7 +109,7 @@ class Replay {
       () => `result: ${describeCall(call)} gave ${show(call.result)} after ${show(changed)}`,
     )
     const span = this.#spanOf(call)
-    checkResult(call, span)
+    checkResult(call, { ...span, ownProgress: this.#outcomes.ownProgressOf(call) })
     if (
       call.name !== 'cancel' ||
       call.result === true ||

@@ -20,6 +20,8 @@ const COUNTED = ['waiting', 'running', 'delayed', 'dead'] as const
 export interface Span {
   readonly models: readonly QueueModel[]
   readonly times: readonly [earliest: number, latest: number]
+  /** The progress that the caller's own jobs have had. It sees a value before that is stored. */
+  readonly ownProgress?: readonly unknown[]
 }
 
 /** Returns the states that a call may report for this version of an item. */
@@ -72,7 +74,8 @@ function problemOf(call: Call, span: Span): string | false | undefined {
     case 'get':
       return readProblem(call, span, (model, now) => {
         const item = model.get(call.id)
-        return item && listedOf(item, model, now)
+        const [listed, given] = [item && listedOf(item, model, now), call.result as Listed]
+        return listed && given && hasOwnProgress(given, span) ? { ...listed, progress: given.progress } : listed
       })
     case 'counts':
       return readProblem(call, span, (model, now) =>
@@ -123,6 +126,10 @@ function readProblem(
   return `the model has had other results, such as ${show(wanted)}`
 }
 
+function hasOwnProgress({ state, progress }: Listed, { ownProgress = [] }: Span): boolean {
+  return state === 'running' && ownProgress.includes(progress)
+}
+
 function listedOf(item: Item, model: QueueModel, now: number): Listed {
   const { data, id, key, priority, completion } = item
   const isDead = model.deadLetters.includes(item)
@@ -149,7 +156,7 @@ function listedProblem(listed: Listed, versions: Item[], span: Span): string | u
   }
   // The job of a crashed process shows no progress.
   const mayLack = listed.progress === undefined && state === 'waiting'
-  if (!mayLack && !own.some(({ progress }) => progress === listed.progress))
+  if (!mayLack && !hasOwnProgress(listed, span) && !own.some(({ progress }) => progress === listed.progress))
     return `the model has the progress ${show(own.map(({ progress }) => progress))}`
   if (!unchangedIn(span).includes(item)) return undefined
   const isRight =

@@ -163,6 +163,7 @@ class SchedulesSubject implements Subject<Coordinator> {
   violation(): undefined {}
 
   async finish(sessions: readonly Coordinator[], advance: (ms: number) => Promise<void>) {
+    if (sessions.length === 0) return
     const queue = new Queue(sessions.at(-1)!, QUEUE)
     this.#isOver = true
     this.#correctClocks()
