@@ -51,7 +51,7 @@ export interface Completion {
 /** How a call of `result` ends. */
 export type Outcome = { readonly value: unknown } | 'JOB_FAILED' | 'NO_RESULT'
 
-interface Holder {
+export interface Holder {
   readonly owner: string
   readonly run: string
   /** True if the owner's session has ended. */
@@ -323,8 +323,8 @@ export class QueueModel {
   }
 
   /** The item counts as running from now on, also if the consumer unlocks it without running it. */
-  lock(item: Item, owner: string, run: string): void {
-    this.#change(item, { holder: { owner, run, isGone: false } })
+  lock(item: Item, holder: Holder): void {
+    this.#change(item, { holder })
   }
 
   /**

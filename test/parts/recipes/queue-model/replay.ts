@@ -60,6 +60,8 @@ class Replay {
   /** The run that follows each take. A job may also be released without a run. */
   readonly #runs = new Map<Change, Run>()
   readonly #started = new Set<Run>()
+  /** A session that resumes may send a take of its former owner. */
+  readonly #goneOwners = new Set<string>()
   /** The run of each item's last take, by the item's number. */
   readonly #running = new Map<number, Run>()
   /** The sender of the present commit; `undefined` if the program has not seen its session. */
@@ -187,6 +189,7 @@ class Replay {
       }
       case 'leave':
       case 'death':
+        if (change.kind === 'death') this.#goneOwners.add(change.owner)
         for (const item of [...model.items, ...model.cancelled]) {
           if (item.holder?.owner !== change.owner) continue
           this.#onUnlock(item)
@@ -296,7 +299,8 @@ class Replay {
     ensure(obstacle === undefined, () => `${item.data} was taken, but ${obstacle}`)
     this.#progress.onLock(item, run, this.#caller)
     this.#running.delete(item.number)
-    model.lock(item, change.owner, change.run)
+    const { owner } = change
+    model.lock(item, { owner, run: change.run, isGone: this.#goneOwners.has(owner) })
     if (run === undefined) return
     const { caller } = run.consumer
     const seen = show([run.id, run.key, run.attempt, run.createdAt, run.token ?? zxid, caller])

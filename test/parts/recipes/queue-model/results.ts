@@ -75,7 +75,9 @@ function problemOf(call: Call, span: Span): string | false | undefined {
       return readProblem(call, span, (model, now) => {
         const item = model.get(call.id)
         const [listed, given] = [item && listedOf(item, model, now), call.result as Listed]
-        return listed && given && hasOwnProgress(given, span) ? { ...listed, progress: given.progress } : listed
+        return listed && given && hasOwnProgress(given, span)
+          ? { ...listed, progress: given.progress }
+          : listed
       })
     case 'counts':
       return readProblem(call, span, (model, now) =>
@@ -156,7 +158,11 @@ function listedProblem(listed: Listed, versions: Item[], span: Span): string | u
   }
   // The job of a crashed process shows no progress.
   const mayLack = listed.progress === undefined && state === 'waiting'
-  if (!mayLack && !hasOwnProgress(listed, span) && !own.some(({ progress }) => progress === listed.progress))
+  if (
+    !mayLack &&
+    !hasOwnProgress(listed, span) &&
+    !own.some(({ progress }) => progress === listed.progress)
+  )
     return `the model has the progress ${show(own.map(({ progress }) => progress))}`
   if (!unchangedIn(span).includes(item)) return undefined
   const isRight =
