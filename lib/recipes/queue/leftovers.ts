@@ -43,7 +43,7 @@ async function sweep(session: Coordinator, parent: string): Promise<never> {
   }
 }
 
-/** Opens the queue once, if its log has not changed since the last pass. It then compacts itself. */
+/** Opens the queue once, if its log is unchanged since the last pass. It then compacts itself. */
 async function visit(
   session: Coordinator,
   path: string,

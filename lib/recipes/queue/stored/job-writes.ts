@@ -121,7 +121,7 @@ export class JobWrites extends LogWrites<JobWrite, Result> {
     if (this.gate?.holds(call) !== true) super.enqueue(call)
   }
 
-  /** Answers the read that was just enqueued before later writes, unless earlier ones are waiting. */
+  /** Answers the last read before later writes, unless earlier ones are still waiting. */
   readFirst(): void {
     const { last } = this.waiting
     if (last instanceof Read) last.goesFirst = true

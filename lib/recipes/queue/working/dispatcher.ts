@@ -40,7 +40,7 @@ const SPARE_DECAY = 0.9
 const REVIEW_MS = 500
 /** The owner of single takes stays this long after its last use, to save its successor's write. */
 const LINGER_MS = 5000
-/** An owner is deleted when nothing has been written for this long, so that an empty queue can go. */
+/** An owner is deleted after this long without a batch, so that an empty queue can vanish. */
 const IDLE_MS = 60_000
 /** While a job is delayed, the leader's clock is read this often, because it may be adjusted. */
 const CLOCK_MS = 30_000
