@@ -169,7 +169,8 @@ class ScheduleRunner {
   #setAlarm(): void {
     const waitMs = this.#isBusy || this.users.isOver ? Infinity : this.#waitMs
     if (waitMs === Infinity) this.#alarm.cancel()
-    else this.#alarm.fireBy(this.#alarm.now + waitMs)
+    // A tiny wait would vanish in the sum, and under virtual time the alarm would fire without end.
+    else this.#alarm.fireBy(this.#alarm.now + (waitMs > 0 ? Math.max(waitMs, 1) : 0))
   }
 
   #rest(durationMs: number): void {
