@@ -1,4 +1,4 @@
-/** One bug for each stored rule of a queue, and for the decisions of workers that a model guards. */
+/** One bug for each stored rule of a queue, and for the decisions that its models guard. */
 import type { Bug, Check } from '../bug.js'
 
 const TABLE_TEST: Check = { kind: 'test', name: 'parts/recipes/queue/table' }

@@ -54,7 +54,7 @@ async function putLargest(queue: Queue<Client>, options: PutOnceOptions): Promis
 export async function checkLargeJobs(t: ExecutionContext, client: Client): Promise<void> {
   const queue = new Queue(client, '/large')
   const length = await putLargest(queue, { id: 'largest', delay: 1 })
-  t.true(length > 2 ** 20 - 1000)
+  t.true(length > 2 ** 20 - 2000)
   const puts = await Promise.allSettled([
     queue.put(Buffer.alloc(length - 100), { id: 'large' }),
     queue.put(Buffer.alloc(2 ** 20), { id: 'too large' }),

@@ -337,10 +337,10 @@ class Replay {
     const isCancelled = model.cancelled.includes(item)
     // A fault may take the job from its function before the outcome is stored.
     if (kind === 'release' && !(run && this.#progress.wasCalm(run.startedAt)))
-      return model.unlock(item)
+      return void model.unlock(item)
     this.#outcomes.onEnd(item, run)
     if (change.kind === 'complete') return this.#complete(item, run, change)
-    if (isCancelled) return model.unlock(item)
+    if (isCancelled) return void model.unlock(item)
     const isBlamed = kind === 'bury' && (item.deaths >= model.options.deaths || item.isReplaced)
     const ending = run?.ending ?? (isBlamed ? 'bury' : undefined)
     ensure(ending !== undefined && ending !== 'done', () => `${kind} of ${data} after ${ending}`)
@@ -352,7 +352,7 @@ class Replay {
   #complete(item: Item, run: Run | undefined, { kept, result }: ChangeOf<'complete'>): void {
     const isVoid = item.isReplaced || this.#model.cancelled.includes(item)
     ensure(result === !isVoid, () => `the completion of ${show(item)} gave ${show(result)}`)
-    if (isVoid) return this.#model.unlock(item)
+    if (isVoid) return void this.#model.unlock(item)
     const changedBy = (call: Call): Item[] => this.#traces.get(call)!.changed
     const take = this.#callFor(
       (call) =>
