@@ -23,7 +23,7 @@ export interface LogState {
   readonly logBytes: number
   /** The approximate size of a checkpoint. */
   readonly tableBytes: number
-  /** An earlier end of the log, if space is short. */
+  /** The size at which the log is compacted, if its owner decides that. */
   readonly logBytesMax?: number | undefined
   readonly isCompactingHere: boolean
   /** True if any session has the compaction lock. */
@@ -48,10 +48,7 @@ export type WritePlan =
 
 /** Decides what happens before a batch is written. */
 export function planWrite(state: LogState): WritePlan {
-  const bytesMax = Math.min(
-    Math.max(LOG_BYTES_MIN, state.tableBytes),
-    state.logBytesMax ?? Infinity,
-  )
+  const bytesMax = state.logBytesMax ?? Math.max(LOG_BYTES_MIN, state.tableBytes)
   if (state.logBytes < bytesMax) return 'write'
   if (state.isOutrun) return 'leaveToOthers'
   const isOverdue = state.logBytes > 2 * bytesMax

@@ -17,6 +17,11 @@ import type { Segments } from './segments.js'
 import { tableBytesOf } from './table-limit.js'
 
 /**
+ * The batches may take this much more than a checkpoint. Most rows of a busy queue live only for
+ * seconds, so each checkpoint that is put off saves writing them.
+ */
+const LOG_EXTRA_BYTES = 4 * 1024 * 1024
+/**
  * The batches may take this part of the state's free space. But a compaction needs at least this
  * part of a checkpoint's size, and this many bytes, to be worth its cost.
  */
@@ -63,14 +68,14 @@ export class QueueSpace {
     return () => void open.delete(this)
   }
 
-  /** The size of the batches at which the log is compacted at the latest. */
+  /** The size of the batches at which the log is compacted. */
   get logBytesMax(): number {
     const session = this.#session
     const { logBytes, table } = this.#parts.copy
     const leastBytes = Math.max(LOG_BYTES_MIN, LOG_TABLE_PART * tableBytesOf(table))
     if (logBytes < leastBytes || session.clock.mono() < this.#tightUntil) return leastBytes
     const freeBytes = session.origin.stateLimitBytes() - stateBytesOf(session)
-    return Math.max(leastBytes, LOG_FREE_PART * freeBytes)
+    return Math.max(leastBytes, Math.min(LOG_FREE_PART * freeBytes, table.bytes + LOG_EXTRA_BYTES))
   }
 
   onRefusal(): void {

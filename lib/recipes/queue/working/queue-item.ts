@@ -25,6 +25,8 @@ export interface AttemptListener {
 export class QueueItem<S extends Coordinator = DefaultSession> {
   /** The job's payload. It is a copy, which the program may change. */
   readonly data: Buffer
+  /** What the function of `work` has got and returned, for the worker's events. @internal */
+  returned: { readonly value: unknown; readonly result: unknown } | undefined
   readonly #attempt: Attempt
   readonly #attemptsMax: number
   readonly #listener: AttemptListener | undefined
