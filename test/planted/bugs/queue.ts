@@ -160,13 +160,13 @@ export const QUEUE_WORKERS: readonly Bug[] = [
     'priority-ignored',
     'a worker offers jobs whatever their priority',
     ['table/job-order', 'left.priority - right.priority || left.queuedAt', 'left.queuedAt'],
-    seedOf('queue', 1),
+    seedOf('queue', 2),
   ),
   bug(
     'repeats-starve',
     'repeats never alternate with first attempts',
     ['table/job-order', 'STARVING_MS = 2000', 'STARVING_MS = Infinity'],
-    seedOf('queue', 1),
+    seedOf('queue', 22),
   ),
   bug(
     'checkpoint-without-history',
@@ -219,7 +219,7 @@ export const QUEUE_WORKERS: readonly Bug[] = [
   bug(
     'old-crash-excuses',
     'any earlier crash of another job excuses a poison job',
-    ['working/suspects', '&& isRecent(stat)', ''],
+    ['working/suspects', 'stat.pzxid > Number(String(own.data))', 'true'],
     CRASH_TEST,
   ),
   bug(
