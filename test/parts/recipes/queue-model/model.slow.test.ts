@@ -7,11 +7,10 @@ import { queueBlameProperty } from './blame-property.js'
 import { queueProperty } from './property.js'
 
 /**
- * The first two have clients and busy ids. The first has faults, and the second a long calm time
- * with a failing receiver. The third has results, progress, cancellations and a computed backoff.
- * The fourth asks for the result of an id that has several dead letters.
+ * The first has clients, faults and busy ids, and the second so many retries that a job could
+ * starve. The third has results and progress. The fourth cancels the job of a crashed worker.
  */
-const SHORT_SEEDS = [1, 74, 138, 10]
+const SHORT_SEEDS = [1, 22, 70, 71]
 const SEEDS = IS_THOROUGH ? Array.from({ length: 30 }, (_, at) => at + 1) : SHORT_SEEDS
 
 for (const seed of SEEDS) {
