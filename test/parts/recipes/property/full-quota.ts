@@ -4,6 +4,7 @@ import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
 import { op } from '../../../../lib/index.js'
 import { Queue } from '../../../../lib/recipes/index.js'
 import type { Property } from './frame.js'
+import { closing } from './full-state.js'
 import { consumeDuring } from './queue-ids.js'
 
 const QUEUES = ['/app/a', '/app/b', '/app/c']
@@ -102,6 +103,7 @@ export const fullQuotaProperty: Property<Coordinator> = {
         const ends = await Promise.allSettled(queuesOf(session).map(work))
         for (const end of ends) if (end.status === 'rejected') throw end.reason
       },
+      finish: closing(QUEUES),
       violation: () => undefined,
       leftover: () => undefined,
     }

@@ -2,11 +2,21 @@
 import { codeOf } from '../../../../lib/core/base/kind.js'
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
 import { Queue } from '../../../../lib/recipes/index.js'
-import type { Property } from './frame.js'
+import { OpenQueue } from '../../../../lib/recipes/queue/stored/open-queue.js'
+import type { Property, Subject } from './frame.js'
 import { consumeDuring } from './queue-ids.js'
 
 const QUEUES = 8
 const RESULT = 'x'.repeat(12_000)
+
+/** Lets the sessions close these queues early, so that no watch is left. */
+export function closing(paths: readonly string[]): NonNullable<Subject<Coordinator>['finish']> {
+  return (sessions, advance) => {
+    for (const session of sessions)
+      for (const path of paths) OpenQueue.of(session, path).unusedMs = 0
+    return advance(8000)
+  }
+}
 
 /** Kept results cause no refusal, and each queue evicts only its oldest ones. */
 export const evictionProperty: Property<Coordinator> = {
@@ -55,6 +65,7 @@ export const evictionProperty: Property<Coordinator> = {
           user.achieved += 1
         }
       },
+      finish: closing(ended.map((_, at) => `/queues/${at}`)),
       violation: () => undefined,
       leftover: () => undefined,
     }
@@ -91,6 +102,7 @@ export const fullRetriesProperty: Property<Coordinator> = {
           },
         ).finally(() => queue.close())
       },
+      finish: closing(['/jobs']),
       violation: () => undefined,
       leftover: () => undefined,
     }
