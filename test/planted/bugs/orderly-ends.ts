@@ -21,6 +21,6 @@ export const ORDERLY_ENDS: readonly Bug[] = [
     name: 'take-in-flight-not-excused',
     description: 'a shutdown forgets the jobs that it has requested',
     edits: [[DISPATCHER, '(this.#isTaking || this.#attempts.size > 0)', 'this.#attempts.size > 0']],
-    checks: [{ kind: 'test', name: 'parts/recipes/queue/queue-crashes' }],
+    checks: CHECKS,
   },
 ]

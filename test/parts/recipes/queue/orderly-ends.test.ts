@@ -149,6 +149,25 @@ test('a job that a shutdown has given up runs on, and can be cancelled or comple
   t.like(await queue.counts(), { running: 0, waiting: 0 })
 })
 
+test('a shutdown is no crash of a job whose take has no answer yet', async (t) => {
+  const { world, sessions } = await scene(t)
+  const queue = new Queue(sessions[0], '/jobs')
+  await queue.put('a')
+  const machine = new ClientMachine(new Gateways(world), 'doomed')
+  const client = await machine.connect({ sessionTimeout: 1000 })
+  machine.beforeWrite = (bytes) => {
+    if (Buffer.from(bytes).includes('"take"')) machine.delayMs = { up: 0, down: 5000 }
+  }
+  const { running } = work(client, '/jobs', 1)
+  await world.advance(100)
+  t.deepEqual([running.size, (await queue.counts()).running], [0, 1])
+  client.jobs.close()
+  await world.advance(100)
+  machine.kill()
+  await world.advance(2000)
+  t.deepEqual(await crashesIn(world, sessions[0]), [])
+})
+
 test('a job that was kept through a step of the clock is released without a crash', async (t) => {
   const { world, zk, worker, queue, jobs } = await withJobs(t)
   await loseJobsByStep(world, worker)
