@@ -282,7 +282,8 @@ test('a worker that had no job at a crash excuses no poison job', async (t) => {
   const { world, zk } = await oneVoter(t)
   const queue = await put(zk, '/a', 'killer')
   await crash(world, ['/a'], { deaths: 2 })
-  await put(zk, '/idle', 'done')
+  // The delayed job keeps the queue, and so its owner, from vanishing.
+  await (await put(zk, '/idle', 'done')).put('', { delay: 1e6 })
   const idle = await zk.replica.openSession()
   work(idle, '/idle', () => undefined)
   await crash(world, ['/a'], { deaths: 2 })
