@@ -110,11 +110,13 @@ export class OpenQueue {
     this.#gate = new ConversionGate(this, this.#updateSoon)
     // Each call will report the end of the session.
     if (session.endReason !== undefined) source.release()
-    else withoutContext(() => this.#open())
+    else this.#open()
   }
 
   static of(session: Coordinator, path: string): OpenQueue {
-    const open = perPath(session, OpenQueue, 'namespace').get(path) ?? new OpenQueue(session, path)
+    const open =
+      perPath(session, OpenQueue, 'namespace').get(path) ??
+      withoutContext(() => new OpenQueue(session, path))
     open.#usedAt = undefined
     return open
   }
