@@ -204,11 +204,12 @@ for (const version of readdirSync(STORED).filter((each) => isSince(each, '0.5.0'
       t.regex(names, /store-batch-\d{21}/)
       t.regex(names, /store-keys-\d{15}/)
       await checkStore(t, zk, '/store')
-      if (isSince(version, '0.10.0')) return
-      const jobs = new Queue(zk, '/jobs')
-      t.like(await jobs.counts(), { waiting: 0, delayed: 1 })
-      t.true(await jobs.runNow('large'))
-      t.regex(String(await jobs.take()), /^x{15000,}$/)
+      if (!isSince(version, '0.10.0')) {
+        const jobs = new Queue(zk, '/jobs')
+        t.like(await jobs.counts(), { waiting: 0, delayed: 1 })
+        t.true(await jobs.runNow('large'))
+        t.regex(String(await jobs.take()), /^x{15000,}$/)
+      }
     },
   )
 }
