@@ -9,6 +9,7 @@
  * that it does not hold, and counts the crashes of owners that are gone (owners.ts).
  */
 import { codeOf } from '../../../core/base/kind.js'
+import { TransientMap } from '../../../core/base/transient.js'
 import { withoutContext } from '../../../app/api/caller-context.js'
 import { handled } from '../../../app/api/deferred.js'
 import { isOneOf } from '../../../app/api/ignored-errors.js'
@@ -68,7 +69,7 @@ export class Dispatcher implements Holder, QueueListener {
   readonly #users: Users
   readonly #receivers = new Set<Receiver>()
   /** The attempts whose runs must not be released, each with the function to call at its end. */
-  readonly #attempts = new Map<Attempt, () => void>()
+  readonly #attempts = new TransientMap<Attempt, () => void>()
   /** The jobs whose attempts the next batch ends. */
   #ending: Job[] = []
   /** The attempts whose jobs are returning to their places. No later job may be taken meanwhile. */
@@ -375,7 +376,7 @@ export class Dispatcher implements Holder, QueueListener {
     const { interruptions } = table
     if (this.#checked?.table === table && this.#checked.interruptions === interruptions) return
     this.#checked = { table, interruptions }
-    for (const attempt of Array.from(this.#attempts.keys())) {
+    for (const attempt of this.#attempts.copyKeys()) {
       const run = table.jobs.get(attempt.job.number)?.run
       if (run?.id !== attempt.run.id) attempt.lose(true)
       else if (run.isCancelled) attempt.onCancelled()
@@ -387,7 +388,7 @@ export class Dispatcher implements Holder, QueueListener {
     if (this.#owner === undefined || !isGone(this.queue.log, this.#owner)) return
     forgetOwner(this.session, this.queue.path, this.#owner)
     this.#owner = undefined
-    for (const attempt of Array.from(this.#attempts.keys())) attempt.lose(true)
+    for (const attempt of this.#attempts.copyKeys()) attempt.lose(true)
   }
 
   #review(table: JobTable): void {
@@ -416,7 +417,7 @@ export class Dispatcher implements Holder, QueueListener {
       this.#reviewedAt = -Infinity
       return this.onUpdate()
     }
-    for (const attempt of Array.from(this.#attempts.keys())) attempt.lose(false)
+    for (const attempt of this.#attempts.copyKeys()) attempt.lose(false)
     if (endReason === undefined) return
     this.#fail(endReason)
     this.#users.end()
