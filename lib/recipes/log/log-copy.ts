@@ -17,6 +17,7 @@
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { InvariantError, assert } from '../../core/base/assert.js'
 import { codeOf } from '../../core/base/kind.js'
+import { TransientMap } from '../../core/base/transient.js'
 import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
 import { microtask } from '../../app/api/microtask.js'
 import { refusalError } from '../../app/api/refusal.js'
@@ -150,7 +151,7 @@ export abstract class LogCopy<Table extends LogTable = LogTable, Result = unknow
    */
   readonly #zxidPositions = new Map<string, number>()
   /** The replies to this session's in-flight batches, by batch id. See `expect`. */
-  readonly #expected = new Map<CommandBatch['seen'], BatchReply<Result>[]>()
+  readonly #expected = new TransientMap<CommandBatch['seen'], BatchReply<Result>[]>()
 
   constructor(log: ReadableLog) {
     this.log = log

@@ -51,7 +51,8 @@ export interface ListedItem<T = Buffer> {
    */
   readonly failedAt: Date | undefined
   /**
-   * The text of the last error, or the reason for a backoff after crashes. A full state or quota stores none.
+   * The text of the last error, or the reason for a backoff after crashes. A full state or quota
+   * stores less, or none.
    */
   readonly error: string | undefined
   /**

@@ -9,6 +9,7 @@
 import { handledElsewhere } from '../../api/ignored-errors.js'
 import { randomUUID } from 'node:crypto'
 import { isPromise } from '../../../core/base/kind.js'
+import { TransientMap } from '../../../core/base/transient.js'
 
 /** Differs between the copies of this package, which can share a session. */
 const NAME_PREFIX = `call_${randomUUID().slice(0, 8)}_`
@@ -29,7 +30,7 @@ interface ProgramCall {
 
 /** The running calls of the program's asynchronous functions, in all sessions of a thread. */
 export class ProgramCalls {
-  readonly #running = new Map<string, ProgramCall>()
+  readonly #running = new TransientMap<string, ProgramCall>()
   readonly #onChange = new Set<() => void>()
 
   /** Passes on the result of a job or of a lock's function. */

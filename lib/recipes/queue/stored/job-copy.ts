@@ -1,6 +1,7 @@
 /**
  * A process's in-memory copy of the jobs of one queue, with the order in which they are offered.
  */
+import { TransientSet } from '../../../core/base/transient.js'
 import type { Stat } from '../../common/persistent-watch.js'
 import { LogCopy } from '../../log/log-copy.js'
 import type { CheckpointHead, CommandBatch } from '../../log/log-znodes.js'
@@ -19,7 +20,7 @@ export class JobCopy extends LogCopy<JobTable, Result> {
   /** Called if a batch of this process has freed a segment. */
   onUnused: ((segment: Segment) => void) | undefined
   /** The ids of this process's batches in flight. */
-  readonly ownBatches: Set<string | number> = new Set()
+  readonly ownBatches: TransientSet<string | number> = new TransientSet()
   readonly limit: TableLimit = new TableLimit(this.log.session)
   protected readonly isObserved = false
   #isOwnBatch = false

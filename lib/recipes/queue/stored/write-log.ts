@@ -45,7 +45,6 @@ function describerOf(table: JobTable, command: Command): Describe | undefined {
     return (result) =>
       `${label} ${result === true ? text : 'was replaced, cancelled or lost while it ran'}`
   }
-  // oxlint-disable-next-line typescript/switch-exhaustiveness-check -- other commands have no line
   switch (command[0]) {
     case 'put':
     case 'replace': {

@@ -41,7 +41,7 @@ const SPARE_DECAY = 0.9
 const REVIEW_MS = 500
 /** The owner of single takes stays this long after its last use, to save its successor's write. */
 const LINGER_MS = 5000
-/** An owner is deleted after this long without a batch, so that an empty queue can vanish. */
+/** An owner that has taken no job for this long is deleted, so that an empty queue can go. */
 const IDLE_MS = 60_000
 /** While a job is delayed, the leader's clock is read this often, because it may be adjusted. */
 const CLOCK_MS = 30_000
@@ -87,6 +87,7 @@ export class Dispatcher implements Holder, QueueListener {
   #timerAt = Infinity
   #restsUntil = -Infinity
   #reviewedAt = -Infinity
+  #tookAt = -Infinity
   /** What the attempts were last compared with. */
   #checked: { readonly table: JobTable; readonly interruptions: number } | undefined
 
@@ -262,6 +263,7 @@ export class Dispatcher implements Holder, QueueListener {
     }
     this.#isTaking = false
     this.#write = undefined
+    this.#tookAt = session.clock.mono()
     this.request()
     endJob()
     endUse()
@@ -406,7 +408,7 @@ export class Dispatcher implements Holder, QueueListener {
         void queue.writes.send(['release', number, run!.id, null])
     }
     const isIdle = !this.#isTaking && table.running.size + this.#attempts.size === 0
-    if (this.#owner === undefined || !isIdle || queue.copy.now() - table.time < IDLE_MS) return
+    if (this.#owner === undefined || !isIdle || this.#reviewedAt - this.#tookAt < IDLE_MS) return
     deleteOwner(session, queue, this.#owner)
     this.#owner = undefined
   }
