@@ -96,10 +96,12 @@ export async function surveyTable(
     tally[state] += 1
     lastChangeAt = Math.max(lastChangeAt, changeTimeOf(job))
     if (state === 'dead' || state === 'completed') return
-    oldestAt = Math.min(oldestAt, state === 'delayed' ? job.queuedAt : Math.min(job.queuedAt, now))
+    // The place of a converted job is only a rank, which is far below any real time.
+    const queuedAt = Math.max(job.queuedAt, job.createdAt)
+    oldestAt = Math.min(oldestAt, state === 'delayed' ? queuedAt : Math.min(queuedAt, now))
     if (state === 'delayed' && job.failures + job.crashes > 0) retrying += 1
     if (state !== 'waiting' || job.previous !== undefined) return
-    availableAt = Math.min(availableAt, job.dueAt)
+    availableAt = Math.min(availableAt, Math.max(job.dueAt, Math.min(job.createdAt, now)))
     if (next === undefined || byPlace(job, next) < 0) next = job
   })
   const { completed, ...counts } = tally

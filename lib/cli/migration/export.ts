@@ -33,6 +33,7 @@ import {
   batchesOf,
   hasJobs,
   isSegment,
+  showsQueue,
   tooBusy,
 } from './queue-contents.js'
 import { hasKeys } from './store-times.js'
@@ -167,13 +168,14 @@ class Export {
     parent: Content,
     children: readonly Listing[],
   ): Promise<readonly Listing[] | undefined> {
-    const { path: queue, children: names } = parent.listing
-    if (![LOG, ...FOLDERS].some((name) => names.includes(name))) return undefined
+    const queue = parent.listing.path
+    const isSign = (folder: Listing): boolean =>
+      folder.children.some((name) => showsQueue(nameOf(folder.path), name))
+    if (!children.some(isSign)) return undefined
     const contents = await fetchContents(this.#reader, queue)
     const batches = batchesOf(contents, (count) => `export_${count}`)
     const logPath = joinPath(queue, LOG)
     const log = children.find(({ path }) => path === logPath)
-    if (batches.length === 0 && log?.children.some(hasJobs) !== true) return undefined
     const sample = {
       path: log?.path ?? contents.sample ?? logPath,
       children: [],

@@ -22,7 +22,8 @@ import { lossesOf, sourceOfLines } from './import-old-jobs.js'
 import type { Loss } from './import-old-jobs.js'
 import { refusalAt } from './import-scan.js'
 import { LOG, batchName, batchesOf, fetchOldContents, fetchTable } from './queue-contents.js'
-import { hasJobs, isSegment, jobsOf, joined, parcelOf, pauseOf, tableOf } from './queue-contents.js'
+import { hasJobs, isSegment, jobsOf, joined, parcelOf, pauseOf } from './queue-contents.js'
+import { showsQueue, tableOf } from './queue-contents.js'
 import type { QueueContents } from './queue-contents.js'
 
 /** The value of a larger job gets a request of its own, which a server's default limit admits. */
@@ -91,10 +92,8 @@ function split(lines: readonly WantedZnode[]): {
 } {
   const queues = new Map<string, QueueLines>()
   for (const { path } of lines) {
-    const [folder, name] = [nameOf(parentOf(path)), nameOf(path)]
-    const role = roleOf(folder, name)
     const queue = parentOf(parentOf(path))
-    if ((folder === LOG && hasJobs(name)) || role === 'job' || role === 'pause')
+    if (showsQueue(nameOf(parentOf(path)), nameOf(path)))
       queues.set(queue, { path: queue, lines: [] })
   }
   const others = new Map<string, WantedZnode>()

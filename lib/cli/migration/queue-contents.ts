@@ -5,6 +5,7 @@
  */
 import { joinPath, nameOf } from '../../core/protocol/path.js'
 import { parseZnodeName } from '../../recipes/log/log-znodes.js'
+import { PAUSED, roleOf } from '../../recipes/queue/migration/old-format.js'
 import { OldQueue } from '../../recipes/queue/migration/old-queue.js'
 import type { ZnodeSource } from '../../recipes/queue/migration/old-queue.js'
 import { GROUP_BYTES_MAX, bytesOfParcel, groupsOf } from '../../recipes/queue/stored/parcels.js'
@@ -43,6 +44,15 @@ export interface AdoptingBatch {
 export function hasJobs(name: string): boolean {
   const parsed = parseZnodeName(name)
   return parsed?.kind === 'queue' && parsed.role !== 'lock'
+}
+
+/**
+ * True if this child of a folder shows that the folder's parent is a queue. A program may have a
+ * `locks/paused` or a `completed/<time>.<number>` of its own, so these alone are copied unchanged.
+ */
+export function showsQueue(folder: string, name: string): boolean {
+  if (folder === LOG) return hasJobs(name)
+  return (roleOf(folder, name) ?? 'record') !== 'record' && name !== PAUSED && !/^\d/.test(name)
 }
 
 export function batchName(position: number): string {

@@ -148,6 +148,16 @@ test.serial('a queue is exported before its conversion, and runs at once elsewhe
   t.is(String((await zk.getData(`${PATH}/items/mine`)).data), 'foreign')
 })
 
+test.serial("a program's znodes that a queue could have too are moved unchanged", async (t) => {
+  const dir = temporaryDirectory(t)
+  const { zk } = await openAt(t, dir)
+  const names = ['locks/paused', 'completed/1800000000000.1']
+  for (const name of names) await zk.createPath(`${PATH}/${name}`, 'mine')
+  t.like(await vivarium(['import', '/copy', '--dir', dir], await exportOf(t, dir)), { code: 0 })
+  await zk.sync()
+  for (const name of names) t.is(String((await zk.getData(`/copy/${name}`)).data), 'mine')
+})
+
 test.serial('the export of a busy queue has each job that stays, once', async (t) => {
   const dir = temporaryDirectory(t)
   const { zk } = await openAt(t, dir)

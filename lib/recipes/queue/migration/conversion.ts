@@ -65,6 +65,8 @@ export class Conversion {
   readonly #queue: Converted
   readonly #session: Coordinator
   readonly #folders: readonly string[]
+  /** True from the first step until the folders are deleted. */
+  #hasConverted = false
 
   constructor(queue: Converted) {
     this.#queue = queue
@@ -134,8 +136,8 @@ export class Conversion {
     for (const group of groupsOf(jobs, sharesOf)) {
       this.#onProgress()
       const isLarge = sharesOf(group[0]!)[1]! > 1
-      // The further records of a job with that many become leftovers.
-      const paths = group.flatMap((job) => job.paths).slice(0, DELETIONS_MAX)
+      // Items can share an id's marker. The further records of a job with that many are leftovers.
+      const paths = [...new Set(group.flatMap((job) => job.paths))].slice(0, DELETIONS_MAX)
       await this.#send(pack(group, undefined, isLarge ? batchIdOf(session) : undefined), paths)
     }
     if (jobs.length === 0) await new Promise<void>((resolve) => session.clock.afterTurn(resolve))
@@ -145,6 +147,7 @@ export class Conversion {
   async #send({ command, payload, large }: Packed, paths: readonly string[]): Promise<void> {
     const session = this.#session
     const { log, writes } = this.#queue
+    this.#hasConverted = true
     const ops: Op[] = paths.map((path) => op.delete(path))
     if (large !== undefined) {
       const path = segmentPath(log, large.name)
@@ -184,6 +187,9 @@ export class Conversion {
       this.#onProgress()
     }
     const found = await fetchTexts(session, this.#folders)
+    // Without a sign of the old format, such as an emptied `items`, the folders are a program's.
+    if (!this.#hasConverted && ops.length === 0 && !found[0]?.stat.cversion) return
+    this.#hasConverted = false
     const empty = this.#folders.filter((_, at) => {
       const stat = found[at]?.stat
       return stat?.numChildren === 0 && stat.dataLength === 0

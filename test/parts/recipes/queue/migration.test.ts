@@ -1,8 +1,10 @@
 // The conversion of jobs that have a znode each. test/system/releases/ has the releases' own files.
 import test from 'ava'
+import { localTableOf, surveyQueue } from '../../../../lib/admin/queue-figures.js'
 import type { Coordinator, Session } from '../../../../lib/index.js'
 import { Queue } from '../../../../lib/recipes/index.js'
 import { EXTENSION } from '../../../../lib/recipes/common/timeouts.js'
+import { OpenQueue } from '../../../../lib/recipes/queue/stored/open-queue.js'
 import { simulated } from '../../client/simulated.js'
 import { codeOf, namesIn, scene } from '../support.js'
 import { oldBacklog, stopAfterOneStep, writeOld } from './old-znodes.js'
@@ -198,6 +200,37 @@ inBoth("a conversion deletes leftovers, and none of a program's znodes", async (
   )
   t.deepEqual(left, foreign)
   t.is(oldFoldersIn(scene.zk).length, foreign.length)
+})
+
+inBoth('empty folders are deleted only in a queue of the old format', async (t, scene) => {
+  for (const name of ['items', 'progress']) await scene.zk.createPath(`${PATH}/${name}`, '')
+  await scene.queue.counts()
+  t.deepEqual(oldFoldersIn(scene.zk), ['items', 'progress'])
+  await writeOld(scene.zk, '/drained', [['items/item-0100-0000000000']])
+  await scene.zk.delete('/drained/items/item-0100-0000000000')
+  await new Queue(scene.session, '/drained').counts()
+  await scene.zk.sync()
+  t.is(scene.zk.existsSync('/drained/items'), null)
+})
+
+inBoth('two items with one id, as an import can leave them, are converted', async (t, scene) => {
+  await writeOld(scene.zk, PATH, [...item('a'), ['temporary/item-0100-id=a,2.1', 'second']])
+  let values: string[] | undefined
+  void valuesIn(scene.queue, 'waiting').then((found) => (values = found))
+  await scene.world.advance(10_000)
+  t.deepEqual(values, ['a', 'second'])
+})
+
+test('the age of a converted job counts from its put', async (t) => {
+  const { world, zk } = await oneVoter(t)
+  await writeOld(zk, PATH, item('a'))
+  await world.advance(5000)
+  const queue = OpenQueue.of(zk, PATH)
+  const { figures, availableMs } = await surveyQueue(queue, await localTableOf(queue))
+  t.deepEqual(
+    [figures.oldestAgeMs!, availableMs].map((ms) => Math.round(ms / 1000)),
+    [5, 5],
+  )
 })
 
 test('no job is lost or doubled if the converting session ends after each step', async (t) => {
