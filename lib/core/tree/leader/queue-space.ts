@@ -47,7 +47,8 @@ export function exceededShareOf(
   const isFull = growth.isTemporary === true && bytes > FULL_SHARE * limitBytes
   // The conversion of stored jobs asks for the reserve of a quota, and must work at any size.
   if (!addsJobs && (isFull || asksForQuotaReserve(operations))) return undefined
-  const ownBytes = overlay.get(log)!.childBytes + overlay.get(parentOf(log))!.childBytes
+  const ownBytes =
+    (overlay.get(log)?.childBytes ?? 0) + (overlay.get(parentOf(log))?.childBytes ?? 0)
   const factor = addsJobs ? JOB_FACTOR : NOTE_FACTOR
   const share = 1 - factor * Math.sqrt(Math.sqrt(Math.min(Math.max(ownBytes, 0) / limitBytes, 1)))
   return bytes > share * limitBytes ? share * limitBytes : undefined

@@ -106,7 +106,7 @@ export class JobWrites extends LogWrites<JobWrite, Result> {
     this.#lastCaller = log.session.origin.context.of(LastCaller)
     this.#refused = new RefusedBatches(log, space, {
       attempt: (calls, usesReserve) => this.#attempt(calls, usesReserve),
-      refuse: (calls, error) => this.refuse(calls, error),
+      refuse: (calls, error) => calls.forEach((call) => this.#refuseUnlessDuplicate(call, error)),
       isSending: () => copy.ownBatches.size > 0,
     })
     this.#copy = copy
@@ -188,6 +188,19 @@ export class JobWrites extends LogWrites<JobWrite, Result> {
   #hasId([, , id]: Put | Replace): boolean {
     const state = id === null ? undefined : this.#copy.table.find(id)?.state
     return state === 'waiting' || state === 'running'
+  }
+
+  /** A duplicate needs no space. An earlier call may free its id, so a read must confirm it. */
+  #refuseUnlessDuplicate(call: JobWrite, error: unknown): void {
+    const command = call.command as Command
+    if (command[0] !== 'put' || call.ops !== undefined || !this.#hasId(command))
+      return this.refuse([call], error)
+    const confirm = (): Result => {
+      if (!this.#hasId(command)) throw error
+      return 0
+    }
+    this.onEnd(call)
+    this.enqueue(new Read(confirm, call.answer))
   }
 
   protected batchOf(calls: readonly JobWrite[], batchId: string): Batch {

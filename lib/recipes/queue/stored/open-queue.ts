@@ -38,6 +38,9 @@ import { Segments } from './segments.js'
 /** A session keeps its copy this long after its last use, and a large one longer. */
 const UNUSED_MS = 30_000
 
+/** A queue whose workers have nothing to do runs only one of this many periodic checks. */
+const IDLE_TICKS = 5
+
 /** Begins the names of the owners' ephemerals in the log (../working/owners.ts). */
 export const OWNER_PREFIX = 'owner-'
 
@@ -81,6 +84,7 @@ export class OpenQueue {
   #timer: TimerHandle
   #isUpdateDue = false
   #isTidying = false
+  #idleTicks = 0
   #usedAt: number | undefined
   #lastCheck = { position: -1, base: -1, baseAt: 0 }
 
@@ -265,11 +269,23 @@ export class OpenQueue {
     return isBusy || this.#listeners.size > 0 || this.copy.failure !== undefined
   }
 
+  /** True if the log is compacted and unchanged, and its listeners wait for a job. */
+  get #isIdle(): boolean {
+    const { table, position, logBytes, isCurrent } = this.copy
+    if (!isCurrent || position !== this.#lastCheck.position || logBytes > 0) return false
+    const isDone = table.rows.size === table.completed.size + table.dead.size
+    return isDone && this.#listeners.size > 0 && this.writes.gate === undefined
+  }
+
   readonly #onTimer = (): void => {
     const { session, copy } = this
     this.#timer = session.clock.setTimer(CHECK_MS, this.#onTimer)
     if (this.#isUsed) this.log.source.seekExact()
     if (this.segments.hasUnused) void this.segments.deleteUnused()
+    if (copy.table.completed.size > 0 && !session.draining) void this.#space.evict()
+    this.#idleTicks = this.#isIdle ? this.#idleTicks + 1 : 0
+    if (this.#idleTicks > 0) this.segments.clearCache()
+    if (this.#idleTicks % IDLE_TICKS !== 0) return
     copy.checkAccess()
     this.#gate.check()
     this.#updateSoon()
@@ -292,7 +308,7 @@ export class OpenQueue {
     const baseAt = base === this.#lastCheck.base ? this.#lastCheck.baseAt : now
     this.#lastCheck = { position, base, baseAt }
     dropReplies(this.log, copy.replies, table.time)
-    if (table.completed.size > 0) void this.#space.evict()
+    if (this.segments.hasOrphans) void this.#tidy()
     // An empty batch acknowledges this writer's results, which would keep a checkpoint.
     if (isQuiet && table.rows.size === 0) {
       const holdsOthersUp = copy.replies.size > 1 && writes.acked !== undefined

@@ -4,7 +4,7 @@
  * downloads only those that it needs.
  *
  * A segment is created in the multi of its batch, never changes, and is never used again once no
- * job refers to it.
+ * job refers to it, except after a restore. So only the session that saw it unused may delete it.
  */
 import { codeOf } from '../../../core/base/kind.js'
 import { joinPath, parentOf } from '../../../core/protocol/path.js'
@@ -13,6 +13,7 @@ import { INTERRUPTED, ignore } from '../../../app/api/ignored-errors.js'
 import { op } from '../../../app/api/op.js'
 import type { Op } from '../../../app/api/op.js'
 import { warnOnce } from '../../../app/api/warning.js'
+import type { Coordinator } from '../../../app/session/coordinator.js'
 import { failedOp, multisOf } from '../../common/multis.js'
 import { fetchChildren, fetchZnode, peekStat } from '../../common/reads.js'
 import { ZNODE_BYTES } from '../../log/log-copy.js'
@@ -21,8 +22,11 @@ import { Slice } from '../table/job.js'
 import type { Job, Segment } from '../table/job.js'
 
 const PREFIX = 'segment-'
-/** Ends with a batch id. The queue's znode may have children of the program too. */
-const NAME = /^segment--?[\da-z]+_[\da-z]+$/
+/**
+ * Ends with a batch id. The queue's znode may have children of the program too. An import's ids
+ * begin with a hash. It may create a large value, whose name ends with `v`, ahead of its batch.
+ */
+const NAME = /^segment-(?:-?[\da-z]+_[\da-z]+|[\da-f]+-\d+_[\da-f]+)$/
 /** The cache keeps at least the segment that was read last. */
 const CACHED_BYTES_MAX = 1024 * 1024
 /** Unused segments are deleted at once if they take this many bytes, and otherwise periodically. */
@@ -43,15 +47,20 @@ function bytesIn(fetch: Fetch | undefined, { start, bytes }: Slice): Buffer | un
 }
 
 export class Segments {
+  /** True if a deletion was interrupted since the last call of `deleteOrphans`. */
+  hasOrphans = false
   readonly #log: LogRef
   /** The segment that was read last comes last. */
   readonly #cache = new Map<Segment, Fetch>()
   #cachedBytes = 0
   #unused: string[] = []
   #unusedBytes = 0
+  /** The session in which the first of `#unused` was freed. */
+  #freedIn: Coordinator
 
   constructor(log: LogRef) {
     this.#log = log
+    this.#freedIn = log.session
   }
 
   get hasUnused(): boolean {
@@ -79,9 +88,13 @@ export class Segments {
     return bytesIn(this.#cache.get(slice.segment), slice)
   }
 
+  clearCache(): void {
+    for (const segment of this.#cache.keys()) this.#evict(segment)
+  }
+
   /** Returns true if `deleteUnused` is due. */
   onUnused({ name, bytes }: Segment): boolean {
-    this.#unused.push(name)
+    if (this.#unused.push(name) === 1) this.#freedIn = this.#log.session.current
     this.#unusedBytes += bytes + ZNODE_BYTES
     return this.#unusedBytes >= UNUSED_BYTES_MAX
   }
@@ -89,7 +102,7 @@ export class Segments {
   /** Deletes the segments that this process has freed. Never rejects. */
   deleteUnused(): Promise<void> {
     this.#unusedBytes = 0
-    return this.#delete(this.#unused.splice(0))
+    return this.#delete(this.#freedIn, this.#unused.splice(0))
   }
 
   /**
@@ -99,10 +112,15 @@ export class Segments {
    */
   async deleteOrphans(fetchUsed: () => Promise<ReadonlyMap<string, Segment>>): Promise<void> {
     const { session, path } = this.#log
+    const { current } = session
+    this.hasOrphans = false
     const children = await fetchChildren(session, parentOf(path))
     const names = children.flatMap((name) => (NAME.test(name) ? name.slice(PREFIX.length) : []))
     const used = await fetchUsed()
-    await this.#delete(names.filter((name) => !used.has(name)))
+    await this.#delete(
+      current,
+      names.filter((name) => !used.has(name)),
+    )
   }
 
   #fetch(segment: Segment): Fetch {
@@ -135,19 +153,16 @@ export class Segments {
     if (this.#cache.delete(segment)) this.#cachedBytes -= segment.bytes + ZNODE_BYTES
   }
 
-  async #delete(names: readonly string[]): Promise<void> {
+  async #delete(session: Coordinator, names: readonly string[]): Promise<void> {
     const ops = names.map((name) => op.delete(segmentPath(this.#log, name))).filter(this.#mayExist)
-    await Promise.all(
-      Array.from(multisOf(this.#log.session, [], ops), (multi) => this.#send(multi)),
-    )
+    await Promise.all(Array.from(multisOf(session, [], ops), (multi) => this.#send(session, multi)))
   }
 
   readonly #mayExist = ({ path }: Op): boolean =>
     !this.#log.session.hasWholeTree || peekStat(this.#log.session, path) !== null
 
   /** Another process may delete the same segments. */
-  async #send(ops: readonly Op[]): Promise<void> {
-    const { session } = this.#log
+  async #send(session: Coordinator, ops: readonly Op[]): Promise<void> {
     try {
       await session.scope.held.overtake(() => session.patient.multi(ops))
     } catch (error) {
@@ -156,11 +171,12 @@ export class Segments {
         warnOnce(
           `an ACL keeps the values of finished jobs from being deleted in ${parentOf(this.#log.path)}`,
         )
+      else if (codeOf(error) !== 'NO_NODE') this.hasOrphans = true
       if (codeOf(error) !== 'NO_NODE' || ops.length === 1) return
       const rest = ops.filter((each) => each !== failedOp(ops, error) && this.#mayExist(each))
       const half = Math.ceil(rest.length / 2)
       const halves = [rest.slice(0, half), rest.slice(half)].filter(({ length }) => length > 0)
-      await Promise.all(halves.map((each) => this.#send(each)))
+      await Promise.all(halves.map((each) => this.#send(session, each)))
     }
   }
 }

@@ -57,6 +57,17 @@ test('a job that does not fit fails no other call of its batch', async (t) => {
   t.like(await queue.deadLetters(), [{ error: text(2000) }])
 })
 
+test('a full queue still recognizes a duplicate, unless an earlier call has freed its id', async (t) => {
+  const { world, zk, queue } = await oneVoter(t)
+  const other = new Queue(await clientOf(world), '/q')
+  for (const id of 'ab') await queue.put('', { id })
+  await zk.create('/ballast', text(0.93 * LIMIT_BYTES))
+  for (const one of [queue, other]) t.is(await one.put('again', { id: 'a' }), undefined)
+  const calls = [other.cancel('b'), other.put('again', { id: 'b' })]
+  t.deepEqual(await outcomesOf(calls), [true, false])
+  await t.throwsAsync(queue.put('again', { id: 'a', replace: true }), { code })
+})
+
 test('a refused job is not retried behind a later one', async (t) => {
   const { zk, queue } = await oneVoter(t)
   await zk.create('/ballast', text(0.78 * LIMIT_BYTES))

@@ -1,0 +1,30 @@
+// The znodes with the values of jobs are deleted when no job needs them, and no earlier.
+import test from 'ava'
+import { backupOf, restore } from '../../../simulation/clients/restore.js'
+import { simulated } from '../../client/simulated.js'
+import { PATH, queueOf, segmentsIn, valuesIn } from './support.js'
+
+test('an unused segment of an import is deleted, unless its batch may still come', async (t) => {
+  const scene = await simulated(t, { size: 1 })
+  const queue = queueOf(scene.other)
+  await queue.put('a')
+  const large = 'segment-0123456789ab-3_c0ffee00v'
+  for (const name of ['segment-0123456789ab-2_c0ffee00', large])
+    await scene.other.create(`${PATH}/${name}`, 'x')
+  await queue.take()
+  await scene.world.advance(10_000)
+  t.deepEqual(segmentsIn(scene), [large])
+})
+
+test('a client that lives through a restore deletes no value of a restored job', async (t) => {
+  const { world, client, other } = await simulated(t, { size: 1, resume: true })
+  await queueOf(other).put('a')
+  const backup = backupOf(world)
+  await queueOf(client).take()
+  const { id } = client
+  await restore(world, backup)
+  await world.restart(1)
+  await world.until(() => client.alive && client.id !== id)
+  await world.advance(3000)
+  t.deepEqual(await valuesIn(queueOf(client), 'waiting'), ['a'])
+})
