@@ -10,7 +10,6 @@ import { checkSupervisor } from '../app/session/lifecycle/supervision.js'
 import { addOpenSession } from '../app/session/open-sessions.js'
 import type { ClientCore } from '../client/session/client-core.js'
 import { sweepIdleQueues } from '../recipes/queue/idle-queues.js'
-import { sweepLeftovers } from '../recipes/queue/leftovers.js'
 import { SharedKeys } from '../recipes/store/shared-keys.js'
 import { checkOpenOptions, deploymentOf } from './open-options.js'
 import type { Deployment, OpenOptions } from './open-options.js'
@@ -51,7 +50,6 @@ export async function start(
   SharedKeys.sweepChildren(session, '/adapters', 'limits')
   SharedKeys.sweepChildren(session, '/limits', 'limits')
   sweepIdleQueues(session, '/queues')
-  sweepLeftovers(session, '/queues')
   const { timeout, onError } = options
   const name = nameOf(deployment)
   const token = variables.token()

@@ -1,16 +1,21 @@
 /**
- * Lets the completed jobs of queues make way although no process has those queues open. While the
- * state is filling up, it opens each queue that nobody writes to, and that may have too many. The
- * open queue then evicts them (stored/queue-space.ts), and closes by itself.
+ * Opens queues that no process uses. An open queue frees its space, and closes by itself.
+ *
+ * - While the state is filling up, completed jobs must make way (stored/queue-space.ts). This is
+ *   urgent, because a refused write may wait for it.
+ * - A process that exits right after a queue's last job leaves the log and the values behind, and a
+ *   queue for one user may never be used again. A slow pass finds these *leftovers*.
  */
 import { joinPath } from '../../core/protocol/path.js'
 import { withoutContext } from '../../app/api/caller-context.js'
-import { INTERRUPTED, SESSION_ENDED, ignore } from '../../app/api/ignored-errors.js'
+import { INTERRUPTED, SESSION_ENDED, ignore, ignoring } from '../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { heapBudget, stateBytesOf } from '../common/budgets.js'
+import { perPath } from '../common/per-path.js'
 import { fetchChildren, fetchStat } from '../common/reads.js'
 import { sleep } from '../common/wait-for.js'
 import { CHECK_MS, UNREADABLE } from '../log/log-copy.js'
+import { parseZnodeName } from '../log/log-znodes.js'
 import { OpenQueue } from './stored/open-queue.js'
 import { QueueSpaces } from './stored/queue-space.js'
 import { resultBytesMaxOf } from './stored/result-eviction.js'
@@ -21,6 +26,15 @@ const STATE_SHARE = 0.5
 const PAUSE_MS_PER_QUEUE = { replica: 2, client: 100 }
 /** A table takes at most about this many times the bytes of its log. */
 const LOG_HEAP_FACTOR = 10
+/** The pause before each pass for leftovers, and after each queue. */
+const PASS_MS = 30_000
+const QUEUE_MS = 30
+/** A larger log has jobs, because its writer has compacted it while they ended. */
+const LOG_BYTES_MAX = 8 * 1024 * 1024
+const LOG_ZNODES_MAX = 5000
+
+/** The `pzxid` of a log, and the number of passes that have found it. */
+type Sighting = readonly [pzxid: number, passes: number]
 
 interface Known {
   /** That of the queue's log, which changes with each write. */
@@ -42,16 +56,9 @@ class IdleQueues {
     this.#parent = parent
   }
 
-  async run(): Promise<void> {
+  async run(): Promise<never> {
     this.#session.context.of(QueueSpaces).openIdle = this.#check
-    try {
-      for (;;) {
-        await sleep(this.#session, CHECK_MS)
-        await this.#check()
-      }
-    } catch (error) {
-      ignore(error, 'wait for the next look at idle queues', SESSION_ENDED)
-    }
+    for (;;) await sleep(this.#session, CHECK_MS).then(this.#check)
   }
 
   readonly #check = async (): Promise<void> => {
@@ -107,7 +114,44 @@ class IdleQueues {
   }
 }
 
+async function sweepLeftovers(session: Coordinator, parent: string): Promise<never> {
+  const ignored = ignoring('look for unused queues', 'NO_AUTH', INTERRUPTED)
+  for (let before = new Map<string, Sighting>(); ;) {
+    await sleep(session, PASS_MS)
+    const found = new Map<string, Sighting>()
+    for (const name of (await fetchChildren(session, parent).catch(ignored)) ?? []) {
+      const sighting = await sight(session, joinPath(parent, name), before.get(name)).catch(ignored)
+      if (sighting !== undefined) found.set(name, sighting)
+      await sleep(session, QUEUE_MS)
+    }
+    before = found
+  }
+}
+
+/** Opens the queue once, if its log is unchanged since the last pass. It then compacts itself. */
+async function sight(
+  session: Coordinator,
+  path: string,
+  last: Sighting | undefined,
+): Promise<Sighting | undefined> {
+  if (session.draining || perPath(session, OpenQueue, 'namespace').get(path)) return undefined
+  const log = joinPath(path, 'log')
+  const stat = await fetchStat(session, log)
+  if (stat === null || stat.numChildren > LOG_ZNODES_MAX) return undefined
+  const passes = last?.[0] === stat.pzxid ? last[1] + 1 : 1
+  if (passes === 2 && (await mayBeEmpty(session, log))) OpenQueue.of(session, path)
+  return [stat.pzxid, passes]
+}
+
+async function mayBeEmpty(session: Coordinator, log: string): Promise<boolean> {
+  const names = await fetchChildren(session, log)
+  if (!names.some((name) => parseZnodeName(name)?.role === 'batch')) return false
+  const stats = await Promise.all(names.map((name) => fetchStat(session, joinPath(log, name))))
+  return stats.reduce((sum, stat) => sum + (stat?.dataLength ?? 0), 0) <= LOG_BYTES_MAX
+}
+
 /** Until the session ends, watches over the queues at the children of `parent`. */
 export function sweepIdleQueues(session: Coordinator, parent: string): void {
-  void withoutContext(() => new IdleQueues(session, parent).run())
+  const sweeps = () => [new IdleQueues(session, parent).run(), sweepLeftovers(session, parent)]
+  Promise.all(withoutContext(sweeps)).catch(ignoring('look at idle queues', SESSION_ENDED))
 }
