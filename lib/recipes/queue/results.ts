@@ -3,6 +3,7 @@ import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { onAbort, throwIfAborted } from '../../app/api/abort.js'
 import { describe } from '../../app/api/arguments.js'
 import { perPath } from '../common/per-path.js'
+import { abortable } from '../common/requests.js'
 import { fetchListed, foundOf } from './listing.js'
 import type { Found, Listed } from './listing.js'
 import type { OpenQueue, QueueListener } from './stored/open-queue.js'
@@ -25,7 +26,7 @@ export async function awaitResult(
   // The caller may reuse the id at once.
   queue.writes.readFirst()
   const ended = await ending
-  const [listed] = ended ? await fetchListed(queue, [ended]) : []
+  const [listed] = ended ? await abortable(fetchListed(queue, [ended]), signal) : []
   return resultOf(listed, id, queue.path)
 }
 
@@ -77,7 +78,7 @@ class Waits implements QueueListener {
   /** Resolves with `undefined` if the job leaves no record. */
   forEnd(awaited: Job, signal: AbortSignal | undefined): Promise<Found | undefined> {
     const { number, id, createdAt } = awaited
-    const first = this.#queue.copy.table
+    let known = this.#queue.copy.table
     return new Promise((resolve, reject) => {
       const end = (): void => {
         stopListening?.()
@@ -90,8 +91,10 @@ class Waits implements QueueListener {
           const job = table.jobs.get(number)
           const isSame =
             job !== undefined &&
-            (table === first ? job === awaited : job.id === id && job.createdAt === createdAt)
+            (table === known ? job === awaited : job.id === id && job.createdAt === createdAt)
           const found = isSame ? foundOf(this.#queue, job, 0) : undefined
+          // A long wait must not keep a table that a reload has replaced.
+          if (isSame) [known, awaited] = [table, job]
           if (found !== undefined && found.state !== 'dead' && found.state !== 'completed') return
           resolve(found)
           end()

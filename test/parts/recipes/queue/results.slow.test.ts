@@ -1,8 +1,9 @@
 // The results and the progress of jobs.
 import test from 'ava'
+import { acl } from '../../../../lib/index.js'
 import { simulated } from '../../client/simulated.js'
 import { codeOf, namesIn, reasonOf, scene, watchesOf } from '../support.js'
-import { PATH, fail, ignore, inBoth, queueOf, work } from './support.js'
+import { NONE, PATH, fail, holdUp, ignore, inBoth, queueOf, work } from './support.js'
 
 const keepCompleted = { count: 100 }
 
@@ -98,4 +99,26 @@ test('a client that has missed the end of its job does not get the result of a l
   await world.advance(30_000)
   machine.heal()
   t.deepEqual(await Promise.all(waits), ['kept', 'NO_RESULT'])
+})
+
+test('the timeout of result also ends the download of the result', async (t) => {
+  const simulation = await simulated(t, { size: 1 })
+  const queue = queueOf(simulation.other)
+  await queue.put('a', { id: 'a' })
+  work(queue, (value) => value.repeat(1000), { keepCompleted })
+  await queue.result('a')
+  const outcome = reasonOf(queueOf(simulation.client).result('a', { timeout: 1000 }))
+  await holdUp(simulation, 'segment-', 3000)
+  t.like(await outcome, { name: 'TimeoutError' })
+})
+
+inBoth('a job ends once although an ACL refuses its result or its error', async (t, scene) => {
+  const { world, queue, zk } = scene
+  for (const id of ['good', 'bad']) await queue.put(id, { id })
+  await zk.setACL(PATH, acl.readOnly)
+  const job = (value: string): string => (value === 'bad' ? fail() : value.repeat(1000))
+  const { runs, errors } = work(queue, job, { attempts: 1, keepCompleted })
+  await world.advance(500)
+  t.deepEqual([runs, await queue.counts()], [['good', 'bad'], { ...NONE, dead: 1 }])
+  t.regex(String(errors), /its result was not stored: the write was refused with NO_AUTH/)
 })
