@@ -9,6 +9,7 @@ import { fetchChildren } from '../recipes/common/reads.js'
 import { fetchQueueNames } from '../recipes/queue/stored/worker-format.js'
 import { abortable } from '../recipes/common/requests.js'
 import { withTimeout } from '../recipes/common/timeouts.js'
+import { UNREADABLE } from '../recipes/log/log-copy.js'
 import { OpenQueue } from '../recipes/queue/stored/open-queue.js'
 import { expiryMetricsOf } from '../app/api/expiry-watch.js'
 import { READ_REFUSED, ignoring } from '../app/api/ignored-errors.js'
@@ -114,14 +115,14 @@ async function fetchAll<T>(
   ).catch(ignoring('read the znodes of a page', READ_REFUSED, 'TimeoutError'))
 }
 
-/** The result is empty if the queue stores nothing and has no worker, or is damaged. */
+/** The result is empty if the queue stores nothing and has no worker, or cannot be read. */
 async function fetchQueue(session: Coordinator, path: string): Promise<QueueFigures[]> {
   const queue = OpenQueue.of(session, path)
   queue.unusedMs = SCRAPE_INTERVAL_MS_MAX
   const [survey, extras] = await Promise.all([
     queue
       .read((table) => surveyQueue(queue, table))
-      .catch(ignoring('read the jobs of a queue', 'BAD_DATA')),
+      .catch(ignoring('read the jobs of a queue', UNREADABLE)),
     fetchExtras(session, path),
   ])
   return survey === undefined ? [] : [{ ...survey.figures, ...extras }].filter(isInUse)

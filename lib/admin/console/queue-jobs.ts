@@ -24,14 +24,17 @@ export function inPages<T>(all: readonly T[], visit: (page: T[]) => Promise<void
   return inSlices(starts, (start) => visit(all.slice(start, start + PAGE_SIZE)), 1)
 }
 
-/** Unlike `fetchListed`, this reads no values. */
+/** Unlike `fetchListed`, this usually reads no values. */
 export function forEachError(
-  { segments }: OpenQueue,
+  queue: OpenQueue,
   all: readonly Found[],
   visit: (found: Found, error: string | undefined) => void,
 ): Promise<void> {
   return inPages(all, async (page) => {
-    const notes = await segments.read(page.map(({ job }) => job.note))
+    const jobs = page.map(({ job }) => job)
+    let notes = await queue.segments.read(jobs.map(({ note }) => note))
+    if (jobs.some(({ note }, at) => note !== undefined && notes[at] === undefined))
+      notes = (await queue.fetchContents(jobs, true)).map((contents) => contents?.note)
     for (const [at, found] of page.entries())
       visit(found, errorOf(found.state, parseNote(notes[at])))
   })

@@ -9,9 +9,7 @@ export interface QueueCounts {
   readonly waiting: number
   /** The items that a consumer has locked. */
   readonly running: number
-  /**
-   * The items whose `delay` or backoff is not over.
-   */
+  /** The items whose `delay` or backoff is not over. */
   readonly delayed: number
   /** The dead letters: the items that have failed permanently. */
   readonly dead: number
@@ -34,9 +32,7 @@ export interface ListedItem<T = Buffer> {
   readonly key: string | undefined
   /** The priority, from 0 to 9,999. Lower numbers are taken first. */
   readonly priority: number
-  /**
-   * The item's state. An item that backs off after a failure or after crashes is `'delayed'`.
-   */
+  /** The item's state. An item that backs off after a failure or after crashes is `'delayed'`. */
   readonly state: QueueState
   /** The number of attempts that have failed. */
   readonly attempts: number
@@ -46,18 +42,15 @@ export interface ListedItem<T = Buffer> {
   readonly dueAt: Date | undefined
   /** For a running item: the start of this attempt. */
   readonly startedAt: Date | undefined
-  /**
-   * The time of the last failure, if there was one.
-   */
+  /** The time of the last failure, if there was one. */
   readonly failedAt: Date | undefined
   /**
    * The text of the last error, or the reason for a backoff after crashes. A full state or quota
-   * stores less, or none.
+   * stores less, or none. If a znode with the item's data was deleted by hand, this says so, and
+   * `data` may be empty.
    */
   readonly error: string | undefined
-  /**
-   * Up to 1,000 characters of the last error's stack trace.
-   */
+  /** Up to 1,000 characters of the last error's stack trace. */
   readonly stack: string | undefined
   /** The newest value that the running or successful attempt has passed to `item.progress`. */
   readonly progress?: unknown

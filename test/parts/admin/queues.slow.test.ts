@@ -247,6 +247,17 @@ test('a damaged queue needs attention, and hides no other', async (t) => {
   t.like(queues.rows, [{ path: '/bad', problems: ['unreadable'] }, { path: '/jobs' }])
 })
 
+test('the console shows and groups a dead letter whose znodes were deleted', async (t) => {
+  const { zk, page } = await scene(t)
+  const queue = new Queue(zk, '/jobs')
+  await queue.put('a')
+  await (await queue.takeLocked()).bury(new Error('no'))
+  for (const name of zk.getChildrenSync('/jobs').children)
+    if (name !== 'log') await zk.delete(`/jobs/${name}`)
+  const { items, groups = [] } = await page('/jobs', 'dead')
+  for (const one of [items[0], groups[0]]) t.regex(one?.error ?? '', /has lost its value/)
+})
+
 test('a long list keeps its order, on the first page and on the last', async (t) => {
   const { ensemble, zk, handler } = await scene(t)
   const queue = new Queue(zk, '/jobs')

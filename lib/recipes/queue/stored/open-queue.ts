@@ -31,6 +31,7 @@ import type { JobTable } from '../table/job-table.js'
 import type { Job } from '../table/job.js'
 import { JobCopy } from './job-copy.js'
 import { JobWrites } from './job-writes.js'
+import { failureNote } from './notes.js'
 import { packSegments } from './packing.js'
 import { QueueSpace } from './queue-space.js'
 import { Segments } from './segments.js'
@@ -174,7 +175,8 @@ export class OpenQueue {
    * Resolves with the contents of each job as they were at the call or, if they have been moved
    * meanwhile, as they are then. A job that is gone gets `undefined`.
    *
-   * @throws ZooKeeperError `BAD_DATA` if a segment was deleted by hand.
+   * @throws ZooKeeperError `BAD_DATA` if a segment was deleted by hand. With notes, the job's note
+   *   says that instead, so that an operator can list and remove it.
    */
   async fetchContents(jobs: readonly Job[], withNotes: boolean): Promise<(Contents | undefined)[]> {
     const values = jobs.map(({ value }) => value)
@@ -194,9 +196,9 @@ export class OpenQueue {
       if (job === undefined || job.version !== versions[at]) return
       if (job.value === values[at] && (!withNotes || job.note === notes[at])) {
         const message = `a job of ${this.path} has lost its value: one of the queue's znodes was deleted or changed`
-        throw refusalError({ code: 'BAD_DATA', message })
-      }
-      ;[contents[at]] = await this.fetchContents([job], withNotes)
+        if (!withNotes) throw refusalError({ code: 'BAD_DATA', message })
+        contents[at] = { value: found[at] ?? EMPTY, note: Buffer.from(failureNote(message)) }
+      } else [contents[at]] = await this.fetchContents([job], withNotes)
     }
     await Promise.all(lacking.map(refetch))
     return contents
