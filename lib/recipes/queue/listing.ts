@@ -3,13 +3,10 @@ import { decodeValue } from '../../app/api/value-text.js'
 import { dateOf } from '../common/date.js'
 import { inSlices } from '../common/slices.js'
 import { LazyList, nextTurn } from './lazy-list.js'
-import type { QueueCounts, QueueState } from './listed-item.js'
-import type { ListedItem } from './listed-item.js'
-import type { CompletedItem } from './listed-item.js'
+import type { CompletedItem, ListedItem, QueueCounts, QueueState } from './listed-item.js'
 import { parseNote } from './stored/notes.js'
 import type { Note } from './stored/notes.js'
 import type { Contents, OpenQueue } from './stored/open-queue.js'
-import { byPlace } from './table/job-order.js'
 import type { JobTable } from './table/job-table.js'
 import type { Job } from './table/job.js'
 import { labelOf, progressOf } from './working/attempt.js'
@@ -23,16 +20,22 @@ export interface Found {
   readonly job: Job
   readonly version: string
   readonly state: ListedState
+  /** The keys for sorting. They are copies, because the job may move between two slices. */
+  readonly time: number
+  readonly turn: number
 }
 
 type Order = (left: Found, right: Found) => number
 
+const byTime: Order = (left, right) => left.time - right.time || left.turn - right.turn
+const byPlace: Order = (left, right) =>
+  left.job.priority - right.job.priority || byTime(left, right)
+
 /** The table has the ended jobs in their order. */
 const ORDERS: Partial<Record<ListedState, Order>> = {
-  waiting: (left, right) => byPlace(left.job, right.job),
-  running: (left, right) => byPlace(left.job, right.job),
-  delayed: ({ job: left }, { job: right }) =>
-    left.dueAt - right.dueAt || left.number - right.number,
+  waiting: byPlace,
+  running: byPlace,
+  delayed: byTime,
 }
 
 /** Counts at one moment. That is a later one if many jobs have just become due. */
@@ -69,7 +72,8 @@ export function stateOf(
 /** @returns `undefined` for a cancelled job. */
 export function foundOf({ log }: OpenQueue, job: Job, now: number): Found | undefined {
   const state = stateOf(job, now, (owner) => isGone(log, owner))
-  return state && { job, version: job.version, state }
+  const time = state === 'delayed' ? job.dueAt : job.queuedAt
+  return state && { job, version: job.version, state, time, turn: job.turn }
 }
 
 /** Delayed and ended jobs are ordered by their time, and others by their place. */

@@ -1,10 +1,8 @@
 /** The types that `withResults` adds to a queue. */
 import type { TimeoutOptions } from '../common/timeouts.js'
-import type { QueueState } from './listed-item.js'
 import type { BulkOptions } from './bulk-changes.js'
-import type { ListedItem } from './listed-item.js'
+import type { CompletedItem, ListedItem, QueueState } from './listed-item.js'
 import type { ListOptions } from './options/call-options.js'
-import type { CompletedItem } from './listed-item.js'
 
 /** A job in that state. */
 export type ItemIn<State, T, Result> = State extends 'completed'

@@ -50,7 +50,8 @@ export interface PutOptions extends TimeoutOptions {
   /**
    * A positive integer. The call rejects with `QUOTA_EXCEEDED` if the queue already has this many
    * waiting, delayed and running items. The bound is exact, also for concurrent calls of many
-   * processes, but applies only to this call. A duplicate id or a replacement is never refused.
+   * processes, but applies only to this call. A duplicate id or a replacement is never refused. An
+   * item that was cancelled while running counts until its attempt has ended.
    *
    * @default Infinity
    */

@@ -3,16 +3,21 @@ import { tracingChannel } from 'node:diagnostics_channel'
 import test from 'ava'
 import type { Coordinator, JobContext } from '../../../../lib/index.js'
 import { Queue } from '../../../../lib/recipes/index.js'
+import { scan } from '../../../../lib/recipes/queue/listing.js'
+import { OpenQueue } from '../../../../lib/recipes/queue/stored/open-queue.js'
+import { byPlace } from '../../../../lib/recipes/queue/table/job-order.js'
 import { simulated } from '../../client/simulated.js'
 import { codeOf } from '../support.js'
 import {
   HOUR_MS,
+  PATH,
   NONE,
   fail,
   inBoth,
   leftoversIn,
   never,
   putMany,
+  segmentsIn,
   queueOf,
   valuesIn,
   work,
@@ -349,3 +354,57 @@ inBoth(
     t.deepEqual(values.slice(57), ['57', 'new'])
   },
 )
+
+test('a job that moves while a long listing is sorted leaves the others in order', async (t) => {
+  const { other } = await simulated(t, { size: 1 })
+  await putMany(queueOf(other), 9000, (at) => ({ priority: at % 7 }))
+  const queue = OpenQueue.of(other, PATH)
+  const sorting = (await queue.read((table) => scan(queue, table, 'waiting'))).slice()
+  // A write would take longer than the sort.
+  const moved = queue.copy.table.jobs.get(3000)!
+  moved.queuedAt += HOUR_MS
+  const jobs = (await sorting).map(({ job }) => job).filter((job) => job !== moved)
+  t.is(jobs.filter((job, at) => at > 0 && byPlace(jobs[at - 1]!, job) > 0).length, 0)
+})
+
+inBoth('a job whose value was deleted is listed, and can be cleared alone', async (t, scene) => {
+  const { queue, zk } = scene
+  await queue.put('deleted', { id: 'a' })
+  await zk.delete(`${PATH}/${segmentsIn(scene)[0]}`)
+  await queue.put('whole')
+  t.deepEqual(await valuesIn(queue, 'waiting'), ['', 'whole'])
+  t.regex((await queue.get('a'))?.error ?? '', /has lost its value/)
+  t.is(await queue.clear('waiting', { filter: ({ error }) => error !== undefined }), 1)
+  t.deepEqual(await valuesIn(queue, 'waiting'), ['whole'])
+})
+
+inBoth('clear spares a job that starts or is replaced while its filter waits', async (t, scene) => {
+  const { queue, worker } = scene
+  for (const id of 'abc') await queue.put(id, { id })
+  let changing: Promise<unknown> | undefined
+  const filter = async (): Promise<boolean> => {
+    changing ??= Promise.all([worker.takeLocked(), worker.put('new', { id: 'b', replace: true })])
+    return Boolean(await changing)
+  }
+  t.is(await queue.clear('waiting', { filter }), 1)
+  t.deepEqual(
+    [await valuesIn(queue, 'running'), await valuesIn(queue, 'waiting')],
+    [['a'], ['new']],
+  )
+})
+
+test('a backoff doubles up to an hour, and a failure stores only the start of long texts', async (t) => {
+  const { world, other } = await simulated(t, { size: 1 })
+  const queue = queueOf(other)
+  await queue.put('', { id: 'a' })
+  work(queue, () => Promise.reject(new Error('x'.repeat(20_000))), { retryDelay: HOUR_MS / 3 })
+  const minutes = []
+  for (const _ of 'abc') {
+    await world.advance(1000)
+    const { dueAt, failedAt, error, stack } = (await queue.get('a'))!
+    minutes.push((Number(dueAt) - Number(failedAt)) / 60_000)
+    t.deepEqual([error?.length, stack?.length], [10_000, 1000])
+    await queue.runNow('a')
+  }
+  t.deepEqual(minutes, [20, 40, 60])
+})
