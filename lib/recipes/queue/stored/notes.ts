@@ -18,10 +18,19 @@ export interface Note {
 
 /** @param bytesMax A client may have a low limit for the size of a request. */
 export function failureNote(error: unknown, bytesMax: number = Infinity): string {
-  const stack = isError(error) && typeof error.stack === 'string' ? error.stack : undefined
-  const text = JSON.stringify({ error: explain(error), stack: stack?.slice(0, STACK_LENGTH_MAX) })
+  const text = JSON.stringify({ error: explain(error), stack: stackOf(error) })
   if (Buffer.byteLength(text) <= bytesMax) return text
   return JSON.stringify({ error: explain(error).slice(0, REASON_LENGTH_MAX) })
+}
+
+function stackOf(error: unknown): string | undefined {
+  try {
+    const stack = isError(error) ? error.stack : undefined
+    return typeof stack === 'string' ? stack.slice(0, STACK_LENGTH_MAX) : undefined
+    // oxlint-disable-next-line errors/named-catch -- a program's getter can throw anything
+  } catch {
+    return undefined
+  }
 }
 
 /** Serializes the result at once, because the program may change it. */

@@ -1,6 +1,6 @@
 /**
  * Shows the workers of `open` to the command, the console and the metrics
- * (../znodes/worker-format.ts).
+ * (../stored/worker-format.ts).
  *
  * No job depends on that, so it must take nothing from the program. A worker is hidden while it
  * could use the space of items or locks, or would reveal a name that an ACL hides. A program with a

@@ -12,7 +12,6 @@ import { JobThrottle } from './job-throttle.js'
 import type { JobRate } from './job-throttle.js'
 import { showPresence } from './presence.js'
 import type { RetryRules } from '../options/retry-options.js'
-import { RunningItems } from './running-items.js'
 import type { KeepCompleted, KeepDead } from '../options/keep-options.js'
 import { log, logJob, logQueue } from '../stored/debug-log.js'
 import type { JobWrite } from '../stored/job-writes.js'
@@ -60,7 +59,8 @@ export class Worker implements Receiver {
   /** Jobs run in the async context of the `consume` call. */
   readonly #context = new CallerContext()
   /** The jobs whose outcomes are not stored yet, also those of earlier sessions. */
-  readonly #tasks = new RunningItems()
+  #tasks = 0
+  #onIdle: (() => void) | undefined
   /** Jobs that have succeeded here after they were lost, and that another process had by then. */
   readonly #successes = new Map<string, ResultNote | undefined>()
   /** Those of the program, which stop this worker for good. */
@@ -91,8 +91,8 @@ export class Worker implements Receiver {
   }
 
   /** Resolves when no job runs. */
-  idle(): Promise<void> {
-    return this.#tasks.none()
+  async idle(): Promise<void> {
+    if (this.#tasks > 0) await new Promise<void>((resolve) => (this.#onIdle = resolve))
   }
 
   /**
@@ -155,7 +155,7 @@ export class Worker implements Receiver {
 
   onTaken(attempt: Attempt): void {
     this.#running += 1
-    this.#tasks.count += 1
+    this.#tasks += 1
     if (log.isEnabled) this.#logLimit()
     this.#context.run(() => void this.#work(attempt))
   }
@@ -196,12 +196,13 @@ export class Worker implements Receiver {
       }
       await storing
     } catch (error) {
-      // The dispatcher releases the job.
       if (INTERRUPTED.some((code) => code === codeOf(error)))
         ignore(error, 'end a job', INTERRUPTED)
       else ending.abort(error)
+      // If a write has failed instead, the dispatcher releases the job.
+      await attempt.release().catch(ignoring('release a job', 'QUOTA_EXCEEDED', INTERRUPTED))
     }
-    this.#tasks.end(1)
+    if (--this.#tasks === 0) this.#onIdle?.()
   }
 
   #awaitPermit(attempt: Attempt, throttle: JobThrottle): Promise<boolean> {
@@ -216,10 +217,7 @@ export class Worker implements Receiver {
     )
     const isWanted = (): boolean =>
       attempt.isHeld && !attempt.isCancelled && copy.table.pausedUntil <= copy.now()
-    return throttle.permit(this.#ending.signal, isWanted).catch(async (error: unknown) => {
-      await attempt.release()
-      throw error
-    })
+    return throttle.permit(this.#ending.signal, isWanted)
   }
 
   async #judge(attempt: Attempt, item: Item): Promise<void> {
