@@ -203,7 +203,8 @@ test('a poison job in a busy service is dead after `deaths` crashes, once the ot
 test('an old crash in a queue without a worker excuses no poison job', async (t) => {
   const { world, zk } = await oneVoter(t)
   await put(zk, '/abandoned', 'old')
-  await crash(world, ['/abandoned'])
+  // The second worker marks the job as a suspect, and leaves a record itself.
+  for (let count = 0; count < 2; count += 1) await crash(world, ['/abandoned'])
   const queue = await put(zk, '/a', 'killer')
   for (let count = 0; count < 3; count += 1) await crash(world, ['/a'], { deaths: 2 })
   t.like(await queue.get('killer'), { state: 'dead', error: DIED_TWICE })
