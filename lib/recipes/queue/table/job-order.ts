@@ -17,6 +17,8 @@ const STARVING_MS = 2000
 const DEBT_MAX = 1000
 /** One call of `advance` frees at most this many jobs, so that the event loop is not blocked. */
 const FREED_MAX = 5000
+/** If the estimate of the time falls by more than this, all jobs that it has freed are checked. */
+const SET_BACK_MS = 1000
 
 export class JobOrder {
   /** An upper bound for the `retryDelayMs` of the delayed jobs. */
@@ -76,7 +78,10 @@ export class JobOrder {
    * @param now An estimate, which may be lower than the last one.
    */
   advance(now: number): boolean {
+    const isSetBack = now < this.#now - SET_BACK_MS
     this.#now = now
+    if (isSetBack)
+      for (const job of this.#table.jobs.values()) if (job.dueAt > now) this.update(job)
     for (let count = 0; this.nextAt <= now; count++) {
       if (count === FREED_MAX) return false
       const delayed = this.#delayed.first

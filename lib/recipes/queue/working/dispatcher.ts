@@ -45,6 +45,8 @@ const LINGER_MS = 5000
 const IDLE_MS = 60_000
 /** While a job is delayed, the leader's clock is read this often, because it may be adjusted. */
 const CLOCK_MS = 30_000
+/** The timer is set again if a reading of that clock shows that it would be this late. */
+const LATE_MS_MAX = 10
 /** The pause after a `take` was refused for lack of space. */
 const FULL_MS = 500
 const REFUSALS_MAX = 20
@@ -72,8 +74,8 @@ export class Dispatcher implements Holder, QueueListener {
   readonly #attempts = new TransientMap<Attempt, () => void>()
   /** The jobs whose attempts the next batch ends. */
   #ending: Job[] = []
-  /** The attempts whose jobs are returning to their places. No later job may be taken meanwhile. */
-  readonly #returning = new Set<Attempt>()
+  /** The attempts and writes that return jobs to their places. No job may be taken meanwhile. */
+  readonly #returning = new Set<object>()
   /** Only a client has this. */
   readonly #contention: Contention | undefined
   #owner: string | undefined
@@ -85,6 +87,10 @@ export class Dispatcher implements Holder, QueueListener {
   #refusals = 0
   #timer: TimerHandle
   #timerAt = Infinity
+  /** `copy.aheadMs` when the timer was set. */
+  #aheadMs = 0
+  /** False until a write has shown the leader's clock. */
+  #hasReadClock = false
   #restsUntil = -Infinity
   #reviewedAt = -Infinity
   #tookAt = -Infinity
@@ -219,16 +225,22 @@ export class Dispatcher implements Holder, QueueListener {
   }
 
   #setTimer(at: number): void {
-    if (at === this.#timerAt) return
+    const { copy, writes } = this.queue
+    if (!this.#hasReadClock && at < Infinity && !writes.isBusy) {
+      this.#hasReadClock = true
+      withoutContext(() => writes.publishLeaderTime())
+    }
+    if (at === this.#timerAt && copy.aheadMs - this.#aheadMs < LATE_MS_MAX) return
     const { clock } = this.session
     if (this.#timer !== undefined) clock.clearTimer(this.#timer)
     this.#timer = undefined
     this.#timerAt = at
+    this.#aheadMs = copy.aheadMs
     if (at === Infinity) return
-    const waitMs = Math.max(Math.ceil(at - this.queue.copy.now()), 0)
+    const waitMs = Math.max(Math.ceil(at - copy.now()), 0)
     const fire = (): void => {
       this.#setTimer(Infinity)
-      if (waitMs > CLOCK_MS) this.queue.writes.publishLeaderTime()
+      if (waitMs > CLOCK_MS) writes.publishLeaderTime()
       this.request()
     }
     this.#timer = withoutContext(() => clock.setTimer(Math.min(waitMs, CLOCK_MS), fire))
@@ -254,6 +266,7 @@ export class Dispatcher implements Holder, QueueListener {
       const numbers = await write.result
       this.#refusals = 0
       if (offer !== undefined && Array.isArray(numbers)) {
+        this.#hasReadClock = true
         this.#contention?.onTake(numbers.length > 0, begunAt)
         this.#adaptSpare(offer.wanted, offer.jobs, numbers)
         await this.#start(numbers, write.batchId, write.zxid)
@@ -322,9 +335,19 @@ export class Dispatcher implements Holder, QueueListener {
       const isOvertaken = queue.copy.order.firstPriority < job.priority
       const isPaused = queue.copy.table.pausedUntil > queue.copy.table.time
       if (!receiver || !value || isReplaced || isCancelled || isOvertaken || isPaused || !isOwned)
-        void queue.writes.send(['release', number, runId, null])
+        this.#release(number, runId)
       else receiver.onTaken(this.#begin(job, token, value))
     }
+  }
+
+  #release(number: number, runId: string): void {
+    const releasing = this.queue.writes.send(['release', number, runId, null])
+    const end = (): void => {
+      this.#returning.delete(releasing)
+      this.request()
+    }
+    this.#returning.add(releasing)
+    releasing.then(end, end)
   }
 
   async #fetchValues(jobs: readonly Job[], runId: string): Promise<(Buffer | undefined)[]> {
@@ -404,8 +427,7 @@ export class Dispatcher implements Holder, QueueListener {
     )
     for (const { number, run } of table.running) {
       const isStray = run!.owner === this.#owner && !held.has(`${number} ${run!.id}`)
-      if (isStray && run!.id !== this.#write?.batchId)
-        void queue.writes.send(['release', number, run!.id, null])
+      if (isStray && run!.id !== this.#write?.batchId) this.#release(number, run!.id)
     }
     const isIdle = !this.#isTaking && table.running.size + this.#attempts.size === 0
     if (this.#owner === undefined || !isIdle || this.#reviewedAt - this.#tookAt < IDLE_MS) return

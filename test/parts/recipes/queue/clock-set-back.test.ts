@@ -1,5 +1,8 @@
 // Pauses, retries and delays that have begun before the leader's clock was set back.
-import { HOUR_MS, YEAR_MS, inBoth, stepServers, work } from './support.js'
+import test from 'ava'
+import { simulated } from '../../client/simulated.js'
+import { stepClock } from '../support.js'
+import { HOUR_MS, YEAR_MS, inBoth, queueOf, stepServers, work } from './support.js'
 
 inBoth('a timed pause starts again at most once when the clock is set back', async (t, scene) => {
   const { world, queue } = scene
@@ -76,3 +79,25 @@ for (const stepMs of [-HOUR_MS, HOUR_MS])
     await world.advance(stepMs > 0 ? 31_000 : 90_000)
     t.deepEqual(runs, ['a'])
   })
+
+test('a new worker whose clock is behind starts a delayed job on time', async (t) => {
+  const { world, client, other } = await simulated(t)
+  await queueOf(other).put('a', { delay: 10_000 })
+  await world.advance(5000)
+  stepClock(client, -20_000)
+  const { runs } = work(queueOf(client))
+  await world.advance(4000)
+  t.deepEqual(runs, [])
+  await world.advance(2000)
+  t.deepEqual(runs, ['a'])
+})
+
+test('a write corrects the counts of a process whose clock is ahead', async (t) => {
+  const { client, other } = await simulated(t)
+  await queueOf(other).put('a', { delay: HOUR_MS })
+  stepClock(client, 2 * HOUR_MS)
+  const queue = queueOf(client)
+  await queue.counts()
+  await queue.put('b')
+  t.like(await queue.counts(), { waiting: 1, delayed: 1 })
+})

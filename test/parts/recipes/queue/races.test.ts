@@ -5,7 +5,7 @@ import type { Coordinator } from '../../../../lib/index.js'
 import { Queue } from '../../../../lib/recipes/index.js'
 import { simulated } from '../../client/simulated.js'
 import { scene } from '../support.js'
-import { ignore, inBoth, queueOf, valuesIn, work } from './support.js'
+import { fail, ignore, inBoth, putMany, queueOf, valuesIn, work } from './support.js'
 
 test('an item that has failed is not held any more when cancel removes it', async (t) => {
   const { world, machine, client, other } = await simulated(t)
@@ -84,4 +84,25 @@ inBoth('a job that is cancelled while it waits for a permit does not start', asy
   t.true(await queue.cancel('b', { running: true }))
   await world.advance(5000)
   t.deepEqual(runs, ['a', 'c'])
+})
+
+inBoth('the jobs that make way for an urgent one keep their order', async (t, scene) => {
+  const { world, queue } = scene
+  await putMany(queue, 8)
+  const job = (value: string): void => {
+    if (value === '0') void queue.put('urgent', { priority: 1 })
+  }
+  const { runs } = work(queue, job, { concurrency: 3 })
+  await world.advance(2000)
+  t.deepEqual(runs, ['0', '1', '2', 'urgent', '3', '4', '5', '6', '7'])
+})
+
+test('an error whose properties throw fails its job like any other', async (t) => {
+  const { world, sessions } = await scene(t, { size: 1 })
+  const queue = queueOf(sessions[0])
+  await queue.put('a')
+  const error = Object.defineProperty(new Error('no luck'), 'stack', { get: fail })
+  work(queue, () => Promise.reject(error), { attempts: 1 })
+  await world.advance(2000)
+  t.like(await queue.counts(), { running: 0, dead: 1 })
 })
