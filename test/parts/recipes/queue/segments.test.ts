@@ -1,8 +1,9 @@
 // The znodes with the values of jobs are deleted when no job needs them, and no earlier.
 import test from 'ava'
+import { sweepIdleQueues } from '../../../../lib/recipes/queue/idle-queues.js'
 import { backupOf, restore } from '../../../simulation/clients/restore.js'
 import { simulated } from '../../client/simulated.js'
-import { PATH, queueOf, segmentsIn, valuesIn } from './support.js'
+import { PATH, leftoversIn, queueOf, segmentsIn, valuesIn } from './support.js'
 
 test('an unused segment of an import is deleted, unless its batch may still come', async (t) => {
   const scene = await simulated(t, { size: 1 })
@@ -27,4 +28,15 @@ test('a client that lives through a restore deletes no value of a restored job',
   await world.until(() => client.alive && client.id !== id)
   await world.advance(3000)
   t.deepEqual(await valuesIn(queueOf(client), 'waiting'), ['a'])
+})
+
+test('a queue whose last process has ended right after its last job is swept', async (t) => {
+  const { world, client, other } = await simulated(t, { size: 1 })
+  sweepIdleQueues(other, '/')
+  await queueOf(client).put('a')
+  await queueOf(client).take()
+  await client.close()
+  t.notDeepEqual(leftoversIn(other), [])
+  await world.advance(90_000)
+  t.deepEqual(leftoversIn(other), [])
 })
