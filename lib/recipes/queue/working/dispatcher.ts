@@ -27,7 +27,7 @@ import type { OpenQueue, QueueListener } from '../stored/open-queue.js'
 import type { Command, Take } from '../table/commands.js'
 import type { JobTable } from '../table/job-table.js'
 import type { Job } from '../table/job.js'
-import { Attempt } from './attempt.js'
+import { Attempt, bytesOf } from './attempt.js'
 import type { Holder } from './attempt.js'
 import { Contention } from './contention.js'
 import { OrphanSweep, createOwner, deleteOwner, forgetOwner, isGone } from './owners.js'
@@ -365,10 +365,7 @@ export class Dispatcher implements Holder, QueueListener {
     } catch (error) {
       if (codeOf(error) !== 'BAD_DATA') throw error
       const note = failureNote(error)
-      return void (await this.queue.writes.send(
-        ['bury', Buffer.byteLength(note), job.number, runId],
-        note,
-      ))
+      return void (await this.queue.writes.send(['bury', bytesOf(note), job.number, runId], note))
     }
   }
 
