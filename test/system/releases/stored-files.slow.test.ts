@@ -117,11 +117,12 @@ for (const version of readdirSync(STORED).filter((each) => isSince(each, '0.5.0'
           .toSorted()
           .at(-1)!,
       )
-    const generation = generationOf()
+    // A claim of an older format makes its owner begin a new generation.
+    const generation = generationOf() + Number(!isSince(version, '0.10.0'))
     const zk = await start(t, { dir, archive, secret })
     await checkContents(t, zk, version)
     await zk.close()
-    t.deepEqual([namesIn(archive, /\.kept\./), generationOf()], [kept, generation + 1])
+    t.deepEqual([namesIn(archive, /\.kept\./), generationOf()], [kept, generation])
     t.notDeepEqual(
       namesIn(archive, /\.ended-/),
       namesIn(pathOf(STORED, version, 'archive'), /\.ended-/),

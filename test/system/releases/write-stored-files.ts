@@ -16,6 +16,7 @@ import { KeyvStore } from '../../../lib/adapters/keyv.js'
 import { backup, restore } from '../../../lib/admin/index.js'
 import { Listing } from '../../../lib/app/archive/listing.js'
 import { connect } from '../../../lib/client/index.js'
+import { codeOf } from '../../../lib/core/base/kind.js'
 import { ZOOKEEPER_SEQUENCE_LAST } from '../../../lib/core/protocol/sequence.js'
 import { SNAPSHOT_NUMBER_MAX } from '../../../lib/core/protocol/snapshot-number.js'
 import { join } from '../../../lib/index.js'
@@ -124,7 +125,10 @@ async function fillArchive(): Promise<void> {
   await eventually('the owner has a heartbeat', () =>
     readdirSync(archive).some((name) => name.endsWith('.alive') && !before.includes(name)),
   )
-  await write(original, '/only-in-other')
+  // Its `close` reports that the archive has another owner.
+  await write(original, '/only-in-other').catch((error: unknown) => {
+    if (codeOf(error) !== 'FOREIGN_CLUSTER') throw error
+  })
 }
 
 /**
@@ -155,8 +159,7 @@ function restartSnapshotNumbers(dir: string): void {
 }
 
 /**
- * Writes the znodes that only Apache ZooKeeper causes, an unnumbered store, and
- * converts the server's files.
+ * Writes an unnumbered store, which only Apache ZooKeeper causes, and converts the server's files.
  */
 async function writeAtZooKeeper(): Promise<void> {
   const dataDir = pathOf(work, 'zookeeper')
