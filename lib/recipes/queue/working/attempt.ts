@@ -226,7 +226,8 @@ export class Attempt {
  */
 export function progressOf(job: Job): string | undefined {
   const own = reporting.get(job)
-  return own !== undefined && own.run.id === job.run?.id ? own.progress : job.run?.progress
+  const willStore = own !== undefined && own.run.id === job.run?.id && !own.interruption
+  return willStore ? own.progress : job.run?.progress
 }
 
 /** Names a job in messages. There is no such znode. */
