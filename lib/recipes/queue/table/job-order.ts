@@ -5,7 +5,8 @@
  * A job is *free* if it is waiting, due and the first of its key. Free jobs go by priority and then
  * by their place. A *repeat* keeps its place, so repeats could starve the other jobs. Therefore
  * repeats and first attempts alternate once a first attempt has waited for `STARVING_MS` while
- * repeats had a third of the runs. Among the repeats, the one that has been due longest goes first.
+ * repeats had a third of the runs of its priority. Among the repeats, the one that has been due
+ * longest goes first.
  */
 import type { JobRecords } from './job-records.js'
 import type { Job } from './job.js'
@@ -13,12 +14,18 @@ import { Rests } from './rests.js'
 import { SortedJobs } from './sorted-jobs.js'
 
 const STARVING_MS = 2000
-/** The greatest `#debt`. */
 const DEBT_MAX = 1000
 /** One call of `advance` frees at most this many jobs, so that the event loop is not blocked. */
 const FREED_MAX = 5000
 /** If the estimate of the time falls by more than this, all jobs that it has freed are checked. */
 const SET_BACK_MS = 1000
+
+interface Debt {
+  /** The first attempts that would make up for the latest repeats, which is two for each. */
+  count: number
+  readonly since: number
+  wasRepeat: boolean
+}
 
 export class JobOrder {
   /** An upper bound for the `retryDelayMs` of the delayed jobs. */
@@ -33,20 +40,15 @@ export class JobOrder {
   readonly #delayed = new SortedJobs((left, right) => left.dueAt - right.dueAt)
   /** The due jobs that this process leaves to others for a while. */
   readonly #resting = new SortedJobs((left, right) => restEndOf(left) - restEndOf(right))
+  /** By priority. No count is 0. */
+  readonly #debts: Map<number, Debt>
   #now = 0
-  #wasRepeat = false
-  /** The first attempts that would make up for the latest repeats, which is two for each. */
-  #debt = 0
-  #debtSince = 0
 
   /** @param former The order before a reload, which knows what this process has run. */
   constructor(table: JobRecords, former?: JobOrder) {
     this.#table = table
     this.rests = former?.rests ?? new Rests()
-    if (former === undefined) return
-    this.#wasRepeat = former.#wasRepeat
-    this.#debt = former.#debt
-    this.#debtSince = former.#debtSince
+    this.#debts = former === undefined ? new Map() : former.#debts
   }
 
   /** As of the last `advance`. */
@@ -100,14 +102,13 @@ export class JobOrder {
     for (const { next, state } of ending) if (state === 'running' && next) refiled.push(next)
     for (const job of refiled) this.#file(job, true)
     const jobs: Job[] = []
-    for (let wasRepeat = this.#wasRepeat; jobs.length < count;) {
-      const set = this.#nextSet(wasRepeat)
+    while (jobs.length < count) {
+      const set = this.#nextSet(jobs.at(-1))
       const job = set.first
       if (job === undefined) break
       set.skip()
       if (job.dueAt > this.#dueUpTo) refiled.push(job)
       else jobs.push(job)
-      wasRepeat = set === this.#repeats
     }
     this.#firstAttempts.rewind()
     this.#repeats.rewind()
@@ -116,22 +117,29 @@ export class JobOrder {
   }
 
   /** Call this when this process starts a job. */
-  onStart(job: Job): void {
-    this.#wasRepeat = job.history === 'repeat'
-    if (this.#debt === 0 && this.#wasRepeat) this.#debtSince = this.#dueUpTo
-    this.#debt = this.#wasRepeat ? Math.min(this.#debt + 2, DEBT_MAX) : Math.max(this.#debt - 1, 0)
+  onStart({ priority, history }: Job): void {
+    const wasRepeat = history === 'repeat'
+    const debt = this.#debts.get(priority)
+    if (debt !== undefined) {
+      debt.count = Math.min(debt.count + (wasRepeat ? 2 : -1), DEBT_MAX)
+      debt.wasRepeat = wasRepeat
+      if (debt.count === 0) this.#debts.delete(priority)
+    } else if (wasRepeat) this.#debts.set(priority, { count: 2, since: this.#dueUpTo, wasRepeat })
   }
 
   get #dueUpTo(): number {
     return Math.max(this.#now, this.#table.time)
   }
 
-  #nextSet(wasRepeat: boolean): SortedJobs {
+  /** @param last The job before it in the offer. */
+  #nextSet(last: Job | undefined): SortedJobs {
     const [first, repeat] = [this.#firstAttempts.first, this.#repeats.first]
     if (first === undefined) return this.#repeats
     if (repeat === undefined || byPlace(first, repeat) < 0) return this.#firstAttempts
-    const waitedMs = this.#debt > 0 ? this.#now - Math.max(first.dueAt, this.#debtSince) : 0
-    const starves = first.priority === repeat.priority && waitedMs >= STARVING_MS
+    const debt = this.#debts.get(first.priority)
+    if (debt === undefined || first.priority !== repeat.priority) return this.#repeats
+    const starves = this.#now - Math.max(first.dueAt, debt.since) >= STARVING_MS
+    const wasRepeat = last?.priority === first.priority ? last.history === 'repeat' : debt.wasRepeat
     return starves && wasRepeat ? this.#firstAttempts : this.#repeats
   }
 

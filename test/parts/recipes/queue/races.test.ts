@@ -106,3 +106,18 @@ test('an error whose properties throw fails its job like any other', async (t) =
   await world.advance(2000)
   t.like(await queue.counts(), { running: 0, dead: 1 })
 })
+
+test('retries starve no job of their priority while urgent jobs run between them', async (t) => {
+  const { world, sessions } = await scene(t, { size: 1 })
+  const queue = queueOf(sessions[0])
+  for (const value of ['failing', 'also failing', 'healthy']) await queue.put(value)
+  const job = async (value: string): Promise<void> => {
+    await world.advance(100)
+    if (!value.includes('failing')) return
+    await queue.put('urgent', { priority: 1 })
+    fail()
+  }
+  const { runs } = work(queue, job, { attempts: 1000, retryDelay: 0 })
+  await world.advance(5000)
+  t.true(runs.includes('healthy'))
+})
