@@ -14,6 +14,8 @@ const PROGRESS_BYTES_MAX = 4096
 
 /** Learns how the attempts of a worker end, once that is stored. Its methods must not throw. */
 export interface AttemptListener {
+  /** A job may await the shutdown of this object (app/session/lifecycle/program-calls.ts). */
+  readonly owner: object
   onCompleted(item: QueueItem<Coordinator>): void
   onFailed(item: QueueItem<Coordinator>, error: unknown, isDead: boolean): void
 }

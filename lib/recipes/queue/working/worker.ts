@@ -236,7 +236,10 @@ export class Worker implements Receiver {
     if (log.isEnabled) logJob(attempt.holder.queue, attempt.job, 'starts attempt %d', item.attempt)
     attempt.setBusy(true)
     try {
-      result = await attempt.holder.session.jobs.call(callJob(this.#plan, attempt, item))
+      result = await attempt.holder.session.jobs.call(
+        callJob(this.#plan, attempt, item),
+        this.#plan.listener?.owner,
+      )
     } catch (error) {
       logJob(
         attempt.holder.queue,
