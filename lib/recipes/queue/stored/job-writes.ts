@@ -17,7 +17,7 @@ import type { Batch, BatchHooks } from '../../log/log-writes.js'
 import { useReserve } from '../../log/log-znodes.js'
 import type { ReadableLog } from '../../log/log-znodes.js'
 import { VERSION } from '../table/commands.js'
-import type { Command, Header, Put, Replace, Result } from '../table/commands.js'
+import type { Command, Complete, Header, Put, Replace, Result } from '../table/commands.js'
 import { log as debugLog } from './debug-log.js'
 import type { JobCopy } from './job-copy.js'
 import type { QueueSpace } from './queue-space.js'
@@ -38,7 +38,9 @@ import { logWrite } from './write-log.js'
 const BATCH_BYTES_MAX = 128 * 1024
 /** An upper bound for a command without its texts, its options and its offered jobs. */
 const COMMAND_BYTES = 100
+/** The limits of the results that are stored in their records: of one, and of those of a batch. */
 const RECORD_NOTE_BYTES_MAX = 200
+const RECORD_NOTES_BYTES_MAX = 600
 /** The approximate bytes of a job in a checkpoint. */
 const ROW_BYTES = 100
 /** From this share of the state's limit on, a batch asks for the reserve at its first attempt. */
@@ -208,6 +210,7 @@ export class JobWrites extends LogWrites<JobWrite, Result> {
     const isFull = stateBytesOf(log.session) > FULL_SHARE * log.session.origin.stateLimitBytes()
     const reserves = isFull && calls.length > 0 && calls.every(mayUseReserve)
     if (reserves) calls.forEach(shorten)
+    const hasSegment = needsSegment(calls)
     let segmentBytes = 0
     let addsJobs = false
     let isShortened = false
@@ -216,7 +219,7 @@ export class JobWrites extends LogWrites<JobWrite, Result> {
       call.batchId = batchId
       if (call.payload === undefined) return command
       isShortened ||= call.isShortened
-      if (isInRecord(call)) return ['complete', 0, command[2], command[3], command[4], call.payload]
+      if (!hasSegment) return ['complete', 0, command[2], command[3], command[4], call.payload]
       segmentBytes += command[1] as number
       addsJobs ||= addsJob(call)
       return command
@@ -280,17 +283,22 @@ export class JobWrites extends LogWrites<JobWrite, Result> {
 }
 
 /** A segment for a few short results would cost more than it saves in checkpoints. */
-function isInRecord({ command, payload }: JobWrite): boolean {
-  const isResult = (command as Command)[0] === 'complete' && typeof payload === 'string'
-  return isResult && ((command as Command)[1] as number) <= RECORD_NOTE_BYTES_MAX
+function needsSegment(calls: readonly JobWrite[]): boolean {
+  let allBytes = 0
+  for (const { command, payload } of calls) {
+    if (payload === undefined) continue
+    const { 0: kind, 1: bytes } = command as Complete
+    allBytes += bytes
+    if (kind !== 'complete' || bytes > RECORD_NOTE_BYTES_MAX) return true
+  }
+  return allBytes > RECORD_NOTES_BYTES_MAX
 }
 
 function segmentOf(calls: readonly JobWrite[], bytes: number): Buffer {
   const segment = Buffer.allocUnsafe(bytes)
   let offset = 0
-  for (const call of calls) {
-    const { payload } = call
-    if (payload === undefined || isInRecord(call)) continue
+  for (const { payload } of calls) {
+    if (payload === undefined) continue
     if (typeof payload === 'string') offset += segment.write(payload, offset)
     else {
       segment.set(payload, offset)
