@@ -239,7 +239,10 @@ export class Jobs {
     return closed.then()
   }
 
-  /** Passes on the result of a job or of a lock's function, which may await the drain, or the shutdown of `owner`. */
+  /**
+   * Passes on the result of a job or of a lock's function, which may await the drain, or the
+   * shutdown of `owner`.
+   */
   call<T>(result: T, owner: object = this): T | Promise<Awaited<T>> {
     return this.calls.job([this, this.all, owner], result)
   }

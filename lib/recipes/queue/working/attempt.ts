@@ -136,8 +136,9 @@ export class Attempt {
 
   /** @param isGone True if the table no longer has this run. */
   lose(isGone: boolean): void {
-    if (this.#state !== 'held') return
     const { session } = this.holder
+    if (this.#keepTimer !== undefined && session.endReason !== undefined) this.#finish()
+    if (this.#state !== 'held') return
     this.#state = 'lost'
     this.hasLapsed = !session.alive
     this.wasBlocked = this.hasLapsed && session.scope.wasBlocked

@@ -50,6 +50,8 @@ const LATE_MS_MAX = 10
 /** The pause after a `take` was refused for lack of space. */
 const FULL_MS = 500
 const REFUSALS_MAX = 20
+/** At most this many takes in a row give way to more urgent jobs, which may never stop arriving. */
+const YIELDS_MAX = 3
 
 /** A worker, or a call that waits for one job. */
 export interface Receiver {
@@ -85,6 +87,7 @@ export class Dispatcher implements Holder, QueueListener {
   #write: JobWrite | undefined
   #spare = 0
   #refusals = 0
+  #yields = 0
   #timer: TimerHandle
   #timerAt = Infinity
   /** `copy.aheadMs` when the timer was set. */
@@ -178,7 +181,7 @@ export class Dispatcher implements Holder, QueueListener {
           (mayHaveFree && this.#contention?.restMs()) || 0,
         )
         if (restMs > 0) nextAt = now + restMs
-        else if (mayHaveFree) withoutContext(() => void this.#take())
+        else if (mayHaveFree && !hasMore) withoutContext(() => void this.#take())
         else nextAt = hasMore ? now : order.nextAt
       })
     this.#setTimer(nextAt)
@@ -323,6 +326,9 @@ export class Dispatcher implements Holder, QueueListener {
     const cached = jobs.map(({ value }) => value && queue.segments.peek(value))
     const values = cached.includes(undefined) ? await this.#fetchValues(jobs, runId) : cached
     this.#checkOwner()
+    // Only the result of the batch has shown this process all jobs that were put before it.
+    const firstPriority = this.#yields < YIELDS_MAX ? queue.copy.order.firstPriority : Infinity
+    this.#yields = jobs.some(({ priority }) => priority > firstPriority) ? this.#yields + 1 : 0
     for (let at = 0; at < jobs.length; at++) {
       const { number } = jobs[at]!
       const job = inRun(number)
@@ -331,8 +337,7 @@ export class Dispatcher implements Holder, QueueListener {
       const receiver = this.#nextReceiver()
       const { owner, isReplaced, isCancelled } = job.run!
       const isOwned = owner === this.#owner && session.alive
-      // Only the result of the batch has shown this process all jobs that were put before it.
-      const isOvertaken = queue.copy.order.firstPriority < job.priority
+      const isOvertaken = firstPriority < job.priority
       const isPaused = queue.copy.table.pausedUntil > queue.copy.table.time
       if (!receiver || !value || isReplaced || isCancelled || isOvertaken || isPaused || !isOwned)
         this.#release(number, runId)

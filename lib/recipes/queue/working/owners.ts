@@ -34,9 +34,10 @@ export function ownerPath({ path }: ReadableLog, owner: string): string {
  */
 export async function createOwner(
   session: Coordinator,
-  { log, path }: OpenQueue,
+  queue: OpenQueue,
   isConsumer: boolean,
 ): Promise<string> {
+  const { log, path } = queue
   const name = ownerPrefixOf(session) + session.uniqueId()[1].toString(36)
   const owner = isConsumer ? name : MANUAL + name
   const creation = op.create(ownerPath(log, owner), '', { ephemeral: true })
@@ -48,7 +49,8 @@ export async function createOwner(
   ])
   const failure = outcomes.find((outcome) => outcome.status === 'rejected')
   if (failure === undefined) return owner
-  if (isConsumer && outcomes[1].status === 'fulfilled') forgetOwner(session, path, owner)
+  // Either znode may exist, even after its request has failed.
+  deleteOwner(session, queue, owner)
   throw failure.reason
 }
 

@@ -63,3 +63,15 @@ test('a distant client finds an id that is put again before its old job is delet
   }
   t.deepEqual([...new Set(await Promise.all(calls))].sort(), ['completed', 'delayed'])
 })
+
+test('a distant client uses its free capacity although urgent jobs keep arriving', async (t) => {
+  const { world, near, far } = await queues(t, 50)
+  const runs: string[] = []
+  void far.consume((data) => void runs.push(String(data)), { concurrency: 100 })
+  for (let round = 0; round < 250; round += 1) {
+    await near.put('urgent', { priority: 1 })
+    if (round === 50) await near.put('usual')
+    await world.advance(20)
+  }
+  t.true(runs.includes('usual'))
+})
