@@ -23,8 +23,8 @@ export interface Crashes {
   readonly count: number
   /** False only if no other job can have caused the last crash. */
   readonly hasOtherSuspects: boolean
-  /** An integer that differs between jobs, and stays the same for one job. */
-  readonly seed: number
+  /** Differs between the jobs of all queues, or else they would keep running together. */
+  readonly seed: string
 }
 
 /**
@@ -39,5 +39,5 @@ export function afterCrash(
   if (count >= deaths && !hasOtherSuspects) return 'dead'
   if (count < 2 || deaths === Infinity) return 0
   const leastMs = BACKOFF_MS_MIN * GROWTH ** (Math.min(count, GROWING_CRASHES_MAX) - 2)
-  return new Random(seed).fork(String(count)).range(leastMs, GROWTH * leastMs)
+  return new Random(count).fork(seed).range(leastMs, GROWTH * leastMs)
 }

@@ -50,7 +50,8 @@ export async function judge(attempt: Attempt, deaths: number): Promise<Verdict |
     !isAlone &&
     (count < deaths || isPending || (await hasOthers(attempt, startedAt, stage === 'new')))
   if (!attempt.isHeld) return undefined
-  const next = afterCrash({ count, hasOtherSuspects, seed: createdAt + number }, deaths)
+  const seed = `${holder.session.scope.toTreePath(holder.queue.path)} ${number} ${createdAt}`
+  const next = afterCrash({ count, hasOtherSuspects, seed }, deaths)
   const note = failureNote(reason)
   if (next === 'dead') {
     logJob(holder.queue, job, 'is given up: %s', reason)

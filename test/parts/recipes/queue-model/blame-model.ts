@@ -29,6 +29,8 @@ export interface Job {
   readonly kills?: 'its process' | 'all processes'
   /** The crashes that poison jobs have caused during its runs. */
   readonly crashes: Crash[]
+  /** The crashes that it has caused beside a job which never runs again, and so excuses it. */
+  excuses?: number
   putAt?: number
   lastRun?: Run
   /** The number of its crashes when it was last listed as delayed, with a reason. */
@@ -76,6 +78,9 @@ export class BlameModel {
     isOnlyJob: boolean,
   ): string | undefined {
     this.#disturbedAt = at
+    const excuses = ({ job, worker }: Run): boolean =>
+      job !== culprit && processes.includes(worker.process) && repeatsNoJob(job.queue)
+    if ([...this.runs].some(excuses)) culprit.excuses = (culprit.excuses ?? 0) + 1
     for (const run of this.runs) {
       if (!processes.includes(run.worker.process)) continue
       if (run.isHeld()) run.job.crashes.push({ at, run, culprit })
@@ -85,7 +90,8 @@ export class BlameModel {
     const { concurrency, deaths } = culprit.queue
     const count = culprit.crashes.filter((crash) => crash.culprit === culprit).length
     const loneMax = concurrency === 1 ? deaths : Math.max(deaths, 2)
-    if (count <= (isOnlyJob ? loneMax : deaths + EXTRA_CRASHES_MAX)) return undefined
+    if (count <= (isOnlyJob ? loneMax : deaths + EXTRA_CRASHES_MAX + (culprit.excuses ?? 0)))
+      return undefined
     return `poison: ${culprit.id} has caused ${count} crashes, with deaths: ${deaths}`
   }
 
@@ -105,8 +111,7 @@ export class BlameModel {
   /** @param count The number of crashes that the dead letter's error names. */
   onBurial({ id, queue, kills, crashes, lastRun }: Job, count: number): string | undefined {
     if (count < queue.deaths) return `blame: ${id} is dead after only ${count} crashes`
-    // Such a worker repeats no job.
-    if (queue.deaths === 1 && queue.concurrency === 1) return undefined
+    if (repeatsNoJob(queue)) return undefined
     if (kills !== undefined || lastRun?.isCalm !== true) return undefined
     return `blame: ${id} is dead, but ${crashes.at(-1)?.culprit.id} has caused its last crash`
   }
@@ -124,4 +129,8 @@ export class BlameModel {
     }
     return undefined
   }
+}
+
+function repeatsNoJob({ deaths, concurrency }: QueuePlan): boolean {
+  return deaths === 1 && concurrency === 1
 }

@@ -24,7 +24,8 @@ for (const seed of SEEDS) {
   )
 }
 
-for (const seed of IS_THOROUGH ? SEEDS : [1, 2, 3, 4]) {
+// Seed 71 has two poison jobs with the same number and time, in different queues.
+for (const seed of IS_THOROUGH ? SEEDS : [1, 2, 3, 4, 71]) {
   test.serial(`crashes make dead letters by the rules of blame, with seed ${seed}`, async (t) => {
     const { violation, counts } = await runProperty(queueBlameProperty, seed)
     t.is(violation, undefined)

@@ -59,7 +59,7 @@ async function put(zk: Session, queue: string, id: string): Promise<Queue> {
 test('the backoff is 30 s to 2 minutes after the second crash, and then quadruples', (t) => {
   const backoffsOf = (count: number, deaths = 5): number[] =>
     Array.from({ length: 500 }, (_, seed) => {
-      const crashes = { count, hasOtherSuspects: true, seed }
+      const crashes = { count, hasOtherSuspects: true, seed: String(seed) }
       return Number(afterCrash(crashes, deaths))
     })
   for (const [count, leastMs] of [
