@@ -23,6 +23,7 @@ import { IDLE_BYTES_PER_MS, isDueInBackground } from '../../log/compaction-polic
 import { Compactor } from '../../log/compactor.js'
 import { Read } from '../../log/log-calls.js'
 import { CHECK_MS, UNREADABLE } from '../../log/log-copy.js'
+import { storedIdOf } from '../../log/log-znodes.js'
 import type { ReadableLog } from '../../log/log-znodes.js'
 import { ReplicaSource } from '../../log/replica-source.js'
 import { dropReplies } from '../../log/replies.js'
@@ -313,6 +314,9 @@ export class OpenQueue {
     if (this.segments.hasOrphans) void this.#tidy()
     // An empty batch acknowledges this writer's results, which would keep a checkpoint.
     if (isQuiet && table.rows.size === 0) {
+      // That includes the results of a batch whose calls have timed out.
+      const id = storedIdOf(this.session)
+      for (const reply of copy.replies.values()) if (reply.session === id) writes.last = reply
       const holdsOthersUp = copy.replies.size > 1 && writes.acked !== undefined
       if (holdsOthersUp || this.#compactor.hasOverdueReply()) return writes.flush()
     }

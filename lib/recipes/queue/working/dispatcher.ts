@@ -74,7 +74,7 @@ export class Dispatcher implements Holder, QueueListener {
   readonly #receivers = new Set<Receiver>()
   /** The attempts whose runs must not be released, each with the function to call at its end. */
   readonly #attempts = new TransientMap<Attempt, () => void>()
-  /** The jobs whose attempts the next batch ends. */
+  /** The jobs that leave their keys with the next batch. */
   #ending: Job[] = []
   /** The attempts and writes that return jobs to their places. No job may be taken meanwhile. */
   readonly #returning = new Set<object>()
@@ -191,8 +191,11 @@ export class Dispatcher implements Holder, QueueListener {
   }
 
   onEnding(attempt: Attempt, command: Command): void {
+    const { job } = attempt
     if (command[0] === 'release' && command[3] === null) this.#returning.add(attempt)
-    else if (attempt.job.next !== undefined) this.#ending.push(attempt.job)
+    // A job that stays keeps its key. Its successor would only take the turn of another job.
+    const leaves = (command[0] === 'complete' || command[0] === 'bury') && !job.run?.isReplaced
+    if (leaves && job.next !== undefined) this.#ending.push(job)
   }
 
   onOver(attempt: Attempt): void {
@@ -322,13 +325,16 @@ export class Dispatcher implements Holder, QueueListener {
       const job = queue.copy.read().jobs.get(number)
       return job?.run?.id === runId ? job : undefined
     }
-    const jobs = numbers.map(inRun).filter((job) => job !== undefined)
+    const taken = numbers.map(inRun).filter((job) => job !== undefined)
+    // Only the result of the batch has shown this process all jobs that were put before it.
+    const firstPriority = this.#yields < YIELDS_MAX ? queue.copy.order.firstPriority : Infinity
+    const jobs = taken.filter(({ priority }) => priority <= firstPriority)
+    for (const { priority, number } of taken)
+      if (priority > firstPriority) this.#release(number, runId)
+    this.#yields = jobs.length < taken.length ? this.#yields + 1 : 0
     const cached = jobs.map(({ value }) => value && queue.segments.peek(value))
     const values = cached.includes(undefined) ? await this.#fetchValues(jobs, runId) : cached
     this.#checkOwner()
-    // Only the result of the batch has shown this process all jobs that were put before it.
-    const firstPriority = this.#yields < YIELDS_MAX ? queue.copy.order.firstPriority : Infinity
-    this.#yields = jobs.some(({ priority }) => priority > firstPriority) ? this.#yields + 1 : 0
     for (let at = 0; at < jobs.length; at++) {
       const { number } = jobs[at]!
       const job = inRun(number)
@@ -337,9 +343,8 @@ export class Dispatcher implements Holder, QueueListener {
       const receiver = this.#nextReceiver()
       const { owner, isReplaced, isCancelled } = job.run!
       const isOwned = owner === this.#owner && session.alive
-      const isOvertaken = firstPriority < job.priority
       const isPaused = queue.copy.table.pausedUntil > queue.copy.table.time
-      if (!receiver || !value || isReplaced || isCancelled || isOvertaken || isPaused || !isOwned)
+      if (!receiver || !value || isReplaced || isCancelled || isPaused || !isOwned)
         this.#release(number, runId)
       else receiver.onTaken(this.#begin(job, token, value))
     }

@@ -10,8 +10,8 @@
 /** The documented shortest backoff, and its growth with each further crash. */
 const BACKOFF_MS = 30_000
 const GROWTH = 4
-/** The time for a few round trips of a distant client, and for an election. */
-const LAG_MS = 3000
+/** The time for an election, or for the round trips in which a distant client logs a crash. */
+const LAG_MS = 4000
 /** A poison job may cause this many crashes more than `deaths`, if other jobs can excuse it. */
 const EXTRA_CRASHES_MAX = 5
 

@@ -9,8 +9,8 @@
  *    plus the interval of a `rate`.
  * 2. Order. No job starts before a ready one with a more urgent priority, and first attempts start
  *    in their order. Repeats keep their position among first attempts, unless a job of that
- *    priority has waited for `STARVING_MS` since a repeat began. A repeat may wait for a later one,
- *    because repeats start in the order in which they have become due.
+ *    priority has waited for `STARVING_MS`, and a repeat has passed it. A repeat may wait for a
+ *    later one, because repeats start in the order in which they have become due.
  * 3. No starving. A consumer may pass over a ready job with repeats for two periods of
  *    `STARVING_MS`, each of which begins with a repeat. They restart if repeats have had only a
  *    third of its runs since. After them:
@@ -208,10 +208,13 @@ export class Progress {
   #checkOrder(started: Job, caller: number | undefined): void {
     const { priority, data, place } = started.item
     const jobs = [...this.#jobs.values()].filter(({ item }) => item.delayedBy === undefined)
-    const mayStarve = jobs.some(
-      ({ item, passedAt }) =>
-        item.priority === priority && this.#at - passedAt >= STARVING_MS - this.#timing.lagMs,
-    )
+    const { earliestClock, lagMs } = this.#timing
+    const mayStarve = jobs.some(({ item, passedAt }) => {
+      const since = Math.min(passedAt, item.dueAt - earliestClock)
+      return (
+        item.priority === priority && passedAt < Infinity && this.#at - since >= STARVING_MS - lagMs
+      )
+    })
     const hasLaterRepeat = jobs.some(
       ({ item, isWritten, readyAt }) =>
         isWritten && readyAt < Infinity && item.priority === priority && item.place >= place,
