@@ -2,9 +2,6 @@
  * Takes the jobs of one queue for all workers of one session. Whenever they have capacity, it adds
  * one `take` to the next batch, which also has the results of the jobs that have just ended.
  *
- * A `take` offers *spare* jobs besides the wanted number, so a process loses no round trip when
- * another one is faster.
- *
  * A write that ends a run may fail. So once a second, the dispatcher releases the runs of its owner
  * that it does not hold, and counts the crashes of owners that are gone (owners.ts).
  */
@@ -24,20 +21,19 @@ import { log } from '../stored/debug-log.js'
 import type { JobWrite } from '../stored/job-writes.js'
 import { failureNote } from '../stored/notes.js'
 import type { OpenQueue, QueueListener } from '../stored/open-queue.js'
-import type { Command, Take } from '../table/commands.js'
+import type { Command } from '../table/commands.js'
 import type { JobTable } from '../table/job-table.js'
 import type { Job } from '../table/job.js'
 import { Attempt, bytesOf } from './attempt.js'
 import type { Holder } from './attempt.js'
 import { Contention } from './contention.js'
+import { Spares, takeOf } from './offers.js'
+import type { Offer } from './offers.js'
 import { OrphanSweep, createOwner, deleteOwner, forgetOwner, isGone } from './owners.js'
 import { WaitLog } from './wait-log.js'
 
 /** With more in one `take`, one process would get all jobs of a short queue. */
 const WANTED_MAX = 100
-const SPARE_MAX = 400
-/** The factor by which the number of spare jobs shrinks after a `take` that has needed none. */
-const SPARE_DECAY = 0.9
 const REVIEW_MS = 500
 /** The owner of single takes stays this long after its last use, to save its successor's write. */
 const LINGER_MS = 5000
@@ -85,7 +81,7 @@ export class Dispatcher implements Holder, QueueListener {
   #isTaking = false
   /** That `take`, once it is submitted. */
   #write: JobWrite | undefined
-  #spare = 0
+  readonly #spares = new Spares()
   #refusals = 0
   #yields = 0
   #timer: TimerHandle
@@ -261,11 +257,11 @@ export class Dispatcher implements Holder, QueueListener {
     try {
       this.#checkOwner()
       this.#owner ??= await createOwner(session, queue, this.#isConsumer)
-      let offer: { readonly wanted: number; readonly jobs: readonly Job[] } | undefined
+      let offer: Offer | undefined
       const write = queue.writes.submit(() => {
         // This must be the test of `request`, or the two would call each other without end.
         this.#withTable(() => (offer = this.#offer()))
-        return offer && takeOf(this.#owner!, offer.wanted, offer.jobs)
+        return offer && takeOf(this.#owner!, offer)
       })
       this.#write = write
       const begunAt = this.#contention ? session.clock.mono() : 0
@@ -274,7 +270,7 @@ export class Dispatcher implements Holder, QueueListener {
       if (offer !== undefined && Array.isArray(numbers)) {
         this.#hasReadClock = true
         this.#contention?.onTake(numbers.length > 0, begunAt)
-        this.#adaptSpare(offer.wanted, offer.jobs, numbers)
+        this.#spares.adapt(offer, numbers)
         await this.#start(numbers, write.batchId, write.zxid)
       }
     } catch (error) {
@@ -299,23 +295,13 @@ export class Dispatcher implements Holder, QueueListener {
     this.#fail(refusalError({ code: 'QUOTA_EXCEEDED', message, cause: error }))
   }
 
-  #offer(): { readonly wanted: number; readonly jobs: readonly Job[] } | undefined {
+  #offer(): Offer | undefined {
     const { copy } = this.queue
     const [wanted, ending] = [this.#wanted, this.#ending.splice(0)]
     if (wanted === 0 || this.#owner === undefined || !this.session.alive) return undefined
     copy.order.advance(copy.now())
-    const spare = Math.min(Math.round(this.#spare), 8 * wanted + 32)
-    const jobs = copy.order.first(wanted + spare, ending)
+    const jobs = copy.order.first(wanted + this.#spares.countFor(wanted), ending)
     return jobs.length === 0 ? undefined : { wanted: Math.min(wanted, jobs.length), jobs }
-  }
-
-  #adaptSpare(wanted: number, offered: readonly Job[], taken: readonly number[]): void {
-    const last = taken[wanted - 1]
-    const needed =
-      last === undefined
-        ? 2 * offered.length
-        : offered.findIndex(({ number }) => number === last) + 1
-    this.#spare = Math.min(Math.max(SPARE_DECAY * this.#spare, 1.5 * (needed - wanted)), SPARE_MAX)
   }
 
   /** Reads the values of the jobs that a batch has taken, and gives the jobs to the receivers. */
@@ -477,13 +463,4 @@ export class Dispatcher implements Holder, QueueListener {
     void this.queue.writes.send([kind, this.#owner!])
     this.queue.writes.sendAll()
   }
-}
-
-function takeOf(owner: string, count: number, jobs: readonly Job[]): Take {
-  const offered: number[] = []
-  for (const { number } of jobs) {
-    if (offered.at(-1) === number - 1) offered[offered.length - 1] = number
-    else offered.push(number, number)
-  }
-  return ['take', owner, count, offered]
 }
