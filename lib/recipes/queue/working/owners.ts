@@ -5,7 +5,7 @@
  * lost its owner for good, and any worker may log that as a crash.
  */
 import { joinPath } from '../../../core/protocol/path.js'
-import { INTERRUPTED, ignore, ignoring } from '../../../app/api/ignored-errors.js'
+import { INTERRUPTED, ignore, isOneOf } from '../../../app/api/ignored-errors.js'
 import { op } from '../../../app/api/op.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { deleteOwn } from '../../common/contender-znodes.js'
@@ -62,9 +62,27 @@ export function forgetOwner(session: Coordinator, queue: string, owner: string):
 
 export function deleteOwner(session: Coordinator, { log, path }: OpenQueue, owner: string): void {
   forgetOwner(session, path, owner)
-  deleteOwn(session, ownerPath(log, owner)).catch(
-    ignoring('delete the owner of jobs', 'NO_AUTH', INTERRUPTED),
-  )
+  deleteOwn(session, ownerPath(log, owner)).catch((error: unknown) => {
+    ignore(error, 'delete the owner of jobs', 'NO_AUTH', INTERRUPTED)
+    if (isOneOf(error, 'NO_AUTH')) session.context.of(Undeleted).logs.set(owner, log.path)
+  })
+}
+
+/** The owners that an ACL has kept from leaving. Their jobs would stay until the session ends. */
+class Undeleted {
+  /** By owner: the path of its log. */
+  readonly logs = new Map<string, string>()
+}
+
+function retryDeletions(session: Coordinator, queue: OpenQueue, { running }: JobTable): void {
+  const { logs } = session.context.of(Undeleted)
+  for (const [owner, log] of logs) {
+    if (log !== queue.log.path) continue
+    logs.delete(owner)
+    if (![...running].some(({ run }) => run!.owner === owner)) continue
+    void queue.writes.send(['leave', owner])
+    deleteOwner(session, queue, owner)
+  }
 }
 
 /** False unless this process sees that the owner is gone. */
@@ -134,6 +152,7 @@ export class OrphanSweep {
   /** Call this periodically, because a sweep can fail. */
   check(table: JobTable): void {
     if (this.#isRunning || !this.#queue.log.source.isExact) return
+    retryDeletions(this.#session, this.#queue, table)
     this.isFreeing = orphansOf(this.#queue.log, table).length > 0
     if (this.isDue || this.isFreeing) void this.#run()
   }

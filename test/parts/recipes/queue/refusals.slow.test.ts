@@ -123,3 +123,15 @@ test('a process warns if it may not delete the value of a finished job', async (
     'an ACL keeps the values of finished jobs from being deleted in /undeletable',
   ])
 })
+
+inBoth('a job whose end an ACL has refused runs again when the ACL allows it', async (t, scene) => {
+  const { world, zk, queue } = scene
+  await queue.put('a')
+  const first = work(queue, () => zk.setACL(`${PATH}/log`, [{ ...acl.open[0]!, perms: 17 }]))
+  t.like(await first.ended, { code: 'NO_AUTH' })
+  const { runs } = work(queue)
+  await world.advance(3000)
+  await zk.setACL(`${PATH}/log`, acl.open)
+  await world.advance(10_000)
+  t.deepEqual(runs, ['a'])
+})
