@@ -9,6 +9,7 @@ import { KeyTable } from '../../../../lib/recipes/store/key-table.js'
 import { insideOf } from '../../../../lib/testing/ensemble.js'
 import { simulated } from '../../client/simulated.js'
 import type { Scene } from '../../client/simulated.js'
+import { finished } from '../../../contracts/stage.js'
 import { namesIn, scene, stepClock } from '../support.js'
 
 function watchesIn(world: Scene['world']): number {
@@ -46,7 +47,7 @@ for (const kind of ['replica', 'client'] as const) {
     await world.advance(70_000)
     t.deepEqual([namesIn(other, '/stores'), namesIn(other, '/limits')], [['lasting'], []])
     t.is(watchesIn(world), 0)
-    t.is(await later.store('lasting').get('key'), 1)
+    t.is(await finished(world, later.store('lasting').get('key')), 1)
   })
 }
 
