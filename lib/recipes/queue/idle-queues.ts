@@ -6,7 +6,7 @@
  * - A process that exits right after a queue's last job leaves the log and the values behind, and a
  *   queue for one user may never be used again. A slow pass finds these *leftovers*.
  */
-import { joinPath } from '../../core/protocol/path.js'
+import { joinPath, parentOf } from '../../core/protocol/path.js'
 import { withoutContext } from '../../app/api/caller-context.js'
 import { INTERRUPTED, SESSION_ENDED, ignore, ignoring } from '../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
@@ -114,14 +114,21 @@ class IdleQueues {
   }
 }
 
-async function sweepLeftovers(session: Coordinator, parent: string): Promise<never> {
+/** A log is an implicit parent, so a replica finds all queues without a scan of its tree. */
+function localQueuesOf({ scope }: Coordinator): string[] {
+  const queues: string[] = []
+  for (const path of scope.state.retained) if (path.endsWith('/log')) queues.push(parentOf(path))
+  return queues
+}
+
+async function sweep(session: Coordinator, list: () => Promise<readonly string[]>): Promise<never> {
   const ignored = ignoring('look for unused queues', 'NO_AUTH', INTERRUPTED)
   for (let before = new Map<string, Sighting>(); ;) {
     await sleep(session, PASS_MS)
     const found = new Map<string, Sighting>()
-    for (const name of (await fetchChildren(session, parent).catch(ignored)) ?? []) {
-      const sighting = await sight(session, joinPath(parent, name), before.get(name)).catch(ignored)
-      if (sighting !== undefined) found.set(name, sighting)
+    for (const path of (await list().catch(ignored)) ?? []) {
+      const sighting = await sight(session, path, before.get(path)).catch(ignored)
+      if (sighting !== undefined) found.set(path, sighting)
       await sleep(session, QUEUE_MS)
     }
     before = found
@@ -150,8 +157,28 @@ async function mayBeEmpty(session: Coordinator, log: string): Promise<boolean> {
   return stats.reduce((sum, stat) => sum + (stat?.dataLength ?? 0), 0) <= LOG_BYTES_MAX
 }
 
+function startSweep(run: () => Promise<never>): void {
+  withoutContext(run).catch(ignoring('look at idle queues', SESSION_ENDED))
+}
+
+class LeftoverSweep {
+  isRunning = false
+}
+
+/** On a replica, removes the leftovers of all queues until the session ends. Idempotent. */
+export function sweepLeftovers(session: Coordinator): void {
+  const state = session.context.of(LeftoverSweep)
+  if (state.isRunning || !session.hasWholeTree) return
+  state.isRunning = true
+  const { whole } = session
+  startSweep(() => sweep(whole, async () => localQueuesOf(whole)))
+}
+
 /** Until the session ends, watches over the queues at the children of `parent`. */
 export function sweepIdleQueues(session: Coordinator, parent: string): void {
-  const sweeps = () => [new IdleQueues(session, parent).run(), sweepLeftovers(session, parent)]
-  Promise.all(withoutContext(sweeps)).catch(ignoring('look at idle queues', SESSION_ENDED))
+  startSweep(() => new IdleQueues(session, parent).run())
+  if (session.hasWholeTree) return sweepLeftovers(session)
+  const list = async (): Promise<string[]> =>
+    (await fetchChildren(session, parent)).map((name) => joinPath(parent, name))
+  startSweep(() => sweep(session, list))
 }

@@ -173,7 +173,7 @@ function unexcused({ sent, failures }: Load): string[] {
 async function finalProblems({ failures }: Load): Promise<string[]> {
   const endMs = nowMs()
   let problems: string[] = []
-  await eventually('the service comes to rest', async () => {
+  const isAtRest = async (): Promise<boolean> => {
     await delay(500)
     try {
       const { total } = await fleet.ask(fleet.voter, 'report')
@@ -188,7 +188,9 @@ async function finalProblems({ failures }: Load): Promise<string[]> {
       problems = [String(error)]
     }
     return problems.length === 0
-  }).catch(() => undefined)
+  }
+  // A queue that a stopped process has just emptied is swept after about a minute.
+  await eventually('the service comes to rest', isAtRest, 120_000).catch(() => undefined)
   await fleet.whole().catch((error: unknown) => problems.push(String(error)))
   const lines = journal.read()
   const warnings = checks.valuesOf(lines, 'warning').map((text) => text.replaceAll(/\d+/g, 'N'))

@@ -10,7 +10,7 @@ const RUN = fileURLToPath(new URL('run.js', import.meta.url))
 test('a service that uses every recipe fails no request outside its faults, and leaves no key behind', async (t) => {
   // This only guards against a hang. Beside many busy programs each of the nine processes takes
   // long to start.
-  t.timeout(300_000)
+  t.timeout(400_000)
   const faults = 'pause of an observer,kill of the voter,deployment'
   const env = { TMPDIR: temporaryDirectory(t) }
   const { code, stdout, stderr } = await Child.start(t, RUN, ['--faults', faults], { env }).ended

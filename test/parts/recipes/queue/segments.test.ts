@@ -1,6 +1,6 @@
 // The znodes with the values of jobs are deleted when no job needs them, and no earlier.
 import test from 'ava'
-import { sweepIdleQueues } from '../../../../lib/recipes/queue/idle-queues.js'
+import { Queue } from '../../../../lib/recipes/index.js'
 import { backupOf, restore } from '../../../simulation/clients/restore.js'
 import { simulated } from '../../client/simulated.js'
 import { PATH, leftoversIn, queueOf, segmentsIn, valuesIn } from './support.js'
@@ -32,7 +32,7 @@ test('a client that lives through a restore deletes no value of a restored job',
 
 test('a queue whose last process has ended right after its last job is swept', async (t) => {
   const { world, client, other } = await simulated(t, { size: 1 })
-  sweepIdleQueues(other, '/')
+  await new Queue(other.namespace('/app'), '/other').counts()
   await queueOf(client).put('a')
   await queueOf(client).take()
   await client.close()
