@@ -226,8 +226,8 @@ export abstract class LogCopy<Table extends LogTable = LogTable, Result = unknow
   }
 
   /**
-   * Like `tryRead`, but lets the event loop run between slices. An observed copy, or one with a
-   * batch in flight, loads all rows at once.
+   * Like `tryRead`, but lets the event loop run between slices. An observed copy loads all rows at
+   * once, and so does one that begins while a batch is in flight.
    *
    * @returns `undefined` if the load has finished synchronously. The promise never rejects.
    */
@@ -261,7 +261,7 @@ export abstract class LogCopy<Table extends LogTable = LogTable, Result = unknow
    * the znodes is inconsistent.
    */
   get #maySlice(): boolean {
-    if (this.isObserved || this.#expected.size > 0) return false
+    if (this.isObserved || (this.#expected.size > 0 && !this.isLoading)) return false
     if (this.log.source.isRemote && this.hasShown) return false
     return this.#interruptions < INTERRUPTIONS_MAX
   }

@@ -63,6 +63,11 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
   protected readonly waiting: Fifo<Write | Read> = new Fifo()
   /** False if other requests of the session may overtake the waiting calls. */
   protected abstract readonly keepsOrder: boolean
+  /**
+   * False if a batch can be written before the table is loaded, so that only its results must wait.
+   * A client always needs the table.
+   */
+  protected readonly needsTable: boolean = true
   /** A larger call gets a batch of its own. */
   protected readonly batchBytesMax: number = Infinity
   readonly #copy: LogCopy<LogTable, Result>
@@ -221,11 +226,15 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
    */
   readonly sendInOrder = (): void => {
     if (this.writer.retrying > 0) return
-    // Only a write must finish loading the table at once. Syncs can be sent while the load
-    // continues in slices.
+    // Only a write that needs the table must finish loading it at once.
     const isReading = this.#copy.loadInSlices() !== undefined
-    if (isReading && this.waiting.toArray().every((call) => call instanceof Read)) this.sendAll()
+    const onlyReads = isReading && this.waiting.toArray().every((call) => call instanceof Read)
+    if (onlyReads || this.#isAheadOfLoad) this.sendAll()
     else if (!this.#copy.isSequenceLow && this.writer.isPrepared) this.sendAll()
+  }
+
+  get #isAheadOfLoad(): boolean {
+    return !this.needsTable && !this.log.source.isRemote && this.#copy.isLoading
   }
 
   /** Sends one batch, and has its reads answered. Never rejects. */
@@ -290,7 +299,8 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
     let calls = batch
     let refusal: unknown
     try {
-      const repairing = this.#copy.tryRead() === undefined ? this.onUnreadable(batch) : undefined
+      const isUnreadable = !this.#isAheadOfLoad && this.#copy.tryRead() === undefined
+      const repairing = isUnreadable ? this.onUnreadable(batch) : undefined
       if (repairing !== undefined) await repairing
       if (!this.writer.isPrepared) await this.writer.prepareClient(this.#hooks.beforeWrite)
       calls = batch.filter(({ answer }) => answer.isOpen)
@@ -332,18 +342,21 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
       await syncAhead(this.log).catch(ignoring('wait for a batch that has timed out', INTERRUPTED))
   }
 
+  /** Nothing may be written after a batch that cannot be read. */
+  #checkWritable(): void {
+    if (this.log.session.scope.isReadable) this.#copy.read()
+    if (!this.#copy.isSequenceLow) return
+    const message = `${this.log.path} takes no writes until its imported znodes have been compacted`
+    throw refusalError({ code: 'BAD_DATA', message })
+  }
+
   /** Resolves with `undefined` for an empty batch. */
   async #write(
     calls: readonly Write[],
     usesReserve: boolean,
   ): Promise<BatchReply<Result> | undefined> {
     const { session, path } = this.log
-    // Nothing may be written after a batch that cannot be read.
-    if (session.scope.isReadable) this.#copy.read()
-    if (this.#copy.isSequenceLow) {
-      const message = `${path} takes no writes until its imported znodes have been compacted`
-      throw refusalError({ code: 'BAD_DATA', message })
-    }
+    if (!this.#isAheadOfLoad) this.#checkWritable()
     const batchId = batchIdOf(session)
     const { acked } = this
     const reserving = usesReserve ? useReserve(this.log) : []
@@ -365,7 +378,7 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
     })
     if (created?.kind !== 'create') throw new TypeError('the first result must be a create')
     this.#copy.onOwnWrite(created.stat.ctime, sentAt)
-    if (calls.length > 0 && this.log.source.isRemote) await this.#copy.catchUp()
+    if ((calls.length > 0 && this.log.source.isRemote) || this.#isAheadOfLoad) await this.#copy.catchUp()
     this.#copy.tryRead()
     const reply = replyTo(created.stat.czxid)
     if (this.#debugLog.isEnabled)

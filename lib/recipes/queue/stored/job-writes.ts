@@ -94,6 +94,7 @@ class LastCaller {
 export class JobWrites extends LogWrites<JobWrite, Result> {
   gate: Gate | undefined
   protected readonly keepsOrder = true
+  protected override readonly needsTable: boolean = false
   protected override readonly batchBytesMax: number = BATCH_BYTES_MAX
   readonly #copy: JobCopy
   /** A timeout names the queue, and not its log. */

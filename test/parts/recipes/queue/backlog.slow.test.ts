@@ -4,9 +4,11 @@ import test from 'ava'
 import type { Coordinator } from '../../../../lib/index.js'
 import type { ConsumeOptions, Consumer } from '../../../../lib/recipes/index.js'
 import { Queue } from '../../../../lib/recipes/index.js'
+import { OpenQueue } from '../../../../lib/recipes/queue/stored/open-queue.js'
+import { finished } from '../../../contracts/stage.js'
 import { simulated } from '../../client/simulated.js'
 import { codeOf, scene, stepClock } from '../support.js'
-import { HOUR_MS, NONE, fail, ignore, leftoversIn, putMany, queueOf, work } from './support.js'
+import { HOUR_MS, NONE, PATH, fail, ignore, leftoversIn, putMany, queueOf, work } from './support.js'
 
 /** @returns The function that ends the consumer. */
 function consume(session: Coordinator, job: Consumer<Coordinator>, options: ConsumeOptions) {
@@ -234,4 +236,18 @@ test('a failure does not list the batches of the log', async (t) => {
   const { errors } = work(queue, fail, { retryDelay: HOUR_MS })
   await world.until(() => errors.length === 200)
   t.true(names < 5000, `${names} names`)
+})
+
+test('a put and a later request do not make a replica load a long queue at once', async (t) => {
+  const { world, other } = await simulated(t, { size: 1 })
+  await putMany(queueOf(other), 10_000, (at) => ({ id: `job${at}` }))
+  const session = await other.replica.openSession()
+  const { copy } = OpenQueue.of(session, PATH)
+  const queue = queueOf(session)
+  const puts = Promise.all([queue.put('', { id: 'job9999' }), queue.put('', { id: 'new' })])
+  const later = session.create('/later', '')
+  t.true(copy.table.jobs.size < 10_000)
+  t.deepEqual(await finished(world, puts), [undefined, `${PATH}#10001`])
+  await later
+  t.true(other.existsSync(`${PATH}/log`)!.pzxid < other.existsSync('/later')!.czxid)
 })
