@@ -71,7 +71,26 @@ export interface Crash {
   readonly stage: 'new' | 'alone' | 'open' | 'closed'
 }
 
-/** Times are on the scale of `LogTable.time`, unless they are said to be by the wall clock. */
+/** The fields of a job that most jobs leave at their defaults. */
+class Extras {
+  options: JobOptions | undefined
+  failures = 0
+  crashes = 0
+  crash: Crash | undefined
+  retryDelayMs = 0
+  previous: Job | undefined
+  next: Job | undefined
+  restMs = 0
+}
+
+const NO_EXTRAS = new Extras()
+
+/**
+ * Times are on the scale of `LogTable.time`, unless they are said to be by the wall clock.
+ *
+ * Each process has a record for each job, so it is kept small. Most jobs share their `Extras`, and
+ * times are stored as small integers, for which V8 needs no object.
+ */
 export class Job {
   /** Numbers start again in an empty queue, so a command names a job's run or version too. */
   readonly number: number
@@ -83,34 +102,20 @@ export class Job {
   state: JobState = 'waiting'
   /** The id of the last batch that has put, replaced or ended the job, or counted a failure. */
   version = ''
-  /** The job's place among those of its priority is `queuedAt`, and then `turn`. */
-  queuedAt = 0
   turn = 0
-  /** When the job may start. For a dead or completed job: when it has ended. */
-  dueAt = 0
   value: Slice | undefined
   /** The JSON of its last error, or of its result. A short result is in the record itself. */
   note: Slice | string | undefined
-  options: JobOptions | undefined
   run: Run | undefined
-  failures = 0
-  crashes = 0
-  crash: Crash | undefined
-  /** The time of the last failure or replacement, or of the end, by the leader's clock. */
-  changedAt = 0
-  /** The worker's `retryDelay` if that has decided `dueAt`, and otherwise 0. */
-  retryDelayMs = 0
   /** `repeat`: the job waits again after a failure, a crash or a replacement during its run. */
   history: 'new' | 'started' | 'repeat' = 'new'
-
-  /** The neighbours among the jobs of its key or, once it has ended, among those of its id. */
-  previous: Job | undefined
-  next: Job | undefined
-
-  /** These three belong to the process's `JobOrder`. */
+  /** These two, and `restMs`, belong to the process's `JobOrder`. */
   set: { add(job: Job): void; delete(job: Job): void } | undefined
   slot = -1
-  restMs = 0
+  #queuedAfterMs = 0
+  #dueAfterMs = 0
+  #changedAfterMs: number | undefined
+  #extras = NO_EXTRAS
 
   constructor(
     number: number,
@@ -125,6 +130,108 @@ export class Job {
     this.priority = priority
     this.createdAt = createdAt
   }
+
+  /** The job's place among those of its priority is `queuedAt`, and then `turn`. */
+  get queuedAt(): number {
+    return this.createdAt + this.#queuedAfterMs
+  }
+
+  set queuedAt(time: number) {
+    this.#queuedAfterMs = small(time - this.createdAt)
+  }
+
+  /** When the job may start. For a dead or completed job: when it has ended. */
+  get dueAt(): number {
+    return this.createdAt + this.#dueAfterMs
+  }
+
+  set dueAt(time: number) {
+    this.#dueAfterMs = small(time - this.createdAt)
+  }
+
+  /** The time of the last failure or replacement, or of the end, by the leader's clock; or 0. */
+  get changedAt(): number {
+    return this.#changedAfterMs === undefined ? 0 : this.createdAt + this.#changedAfterMs
+  }
+
+  set changedAt(time: number) {
+    this.#changedAfterMs = time === 0 ? undefined : small(time - this.createdAt)
+  }
+
+  get options(): JobOptions | undefined {
+    return this.#extras.options
+  }
+
+  set options(value: JobOptions | undefined) {
+    if (value !== this.#extras.options) (this.#extras = own(this.#extras)).options = value
+  }
+
+  get failures(): number {
+    return this.#extras.failures
+  }
+
+  set failures(value: number) {
+    if (value !== this.#extras.failures) (this.#extras = own(this.#extras)).failures = value
+  }
+
+  get crashes(): number {
+    return this.#extras.crashes
+  }
+
+  set crashes(value: number) {
+    if (value !== this.#extras.crashes) (this.#extras = own(this.#extras)).crashes = value
+  }
+
+  get crash(): Crash | undefined {
+    return this.#extras.crash
+  }
+
+  set crash(value: Crash | undefined) {
+    if (value !== this.#extras.crash) (this.#extras = own(this.#extras)).crash = value
+  }
+
+  /** The worker's `retryDelay` if that has decided `dueAt`, and otherwise 0. */
+  get retryDelayMs(): number {
+    return this.#extras.retryDelayMs
+  }
+
+  set retryDelayMs(value: number) {
+    if (value !== this.#extras.retryDelayMs) (this.#extras = own(this.#extras)).retryDelayMs = value
+  }
+
+  /** The neighbours among the jobs of its key or, once it has ended, among those of its id. */
+  get previous(): Job | undefined {
+    return this.#extras.previous
+  }
+
+  set previous(value: Job | undefined) {
+    if (value !== this.#extras.previous) (this.#extras = own(this.#extras)).previous = value
+  }
+
+  get next(): Job | undefined {
+    return this.#extras.next
+  }
+
+  set next(value: Job | undefined) {
+    if (value !== this.#extras.next) (this.#extras = own(this.#extras)).next = value
+  }
+
+  get restMs(): number {
+    return this.#extras.restMs
+  }
+
+  set restMs(value: number) {
+    if (value !== this.#extras.restMs) (this.#extras = own(this.#extras)).restMs = value
+  }
+}
+
+function own(extras: Extras): Extras {
+  return extras === NO_EXTRAS ? new Extras() : extras
+}
+
+/** V8 would store the difference of two large numbers as an object, even if it is small. */
+function small(ms: number): number {
+  return (ms | 0) === ms ? ms | 0 : ms
 }
 
 type SliceFields = readonly [segment: string, start: number, bytes: number] | null

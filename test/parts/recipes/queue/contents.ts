@@ -11,7 +11,20 @@ export function contentsOf(table: JobTable): string {
   const { time, shiftMs, bytes, completedBytes, pausedUntil, lastNumber } = table
   const numbersOf = (jobs: Iterable<Job>): number[] => Array.from(jobs, ({ number }) => number)
   const jobs = Array.from(table.jobs.values(), (job) => {
-    const { set: _set, slot: _slot, restMs: _restMs, previous, next, ...fields } = job
+    const { set: _set, slot: _slot, previous, next, ...own } = job
+    // These are accessors, which a spread leaves out.
+    const { queuedAt, dueAt, changedAt, options, failures, crashes, crash, retryDelayMs } = job
+    const fields = {
+      ...own,
+      queuedAt,
+      dueAt,
+      changedAt,
+      options,
+      failures,
+      crashes,
+      crash,
+      retryDelayMs,
+    }
     const found = job.id === undefined ? undefined : table.find(job.id)?.number
     return { ...fields, previous: previous?.number, next: next?.number, found }
   })
