@@ -152,7 +152,11 @@ async function sight(
 
 async function mayBeEmpty(session: Coordinator, log: string): Promise<boolean> {
   const names = await fetchChildren(session, log)
-  if (!names.some((name) => parseZnodeName(name)?.role === 'batch')) return false
+  // A store or a rate limiter may be named `log` too.
+  const hasBatch = names
+    .map(parseZnodeName)
+    .some((one) => one?.kind === 'queue' && one.role === 'batch')
+  if (!hasBatch) return false
   const stats = await Promise.all(names.map((name) => fetchStat(session, joinPath(log, name))))
   return stats.reduce((sum, stat) => sum + (stat?.dataLength ?? 0), 0) <= LOG_BYTES_MAX
 }

@@ -1,8 +1,9 @@
 // The znodes with the values of jobs are deleted when no job needs them, and no earlier.
 import test from 'ava'
-import { Queue } from '../../../../lib/recipes/index.js'
+import { Queue, Store } from '../../../../lib/recipes/index.js'
 import { backupOf, restore } from '../../../simulation/clients/restore.js'
 import { simulated } from '../../client/simulated.js'
+import { namesIn } from '../support.js'
 import { PATH, leftoversIn, queueOf, segmentsIn, valuesIn } from './support.js'
 
 test('an unused segment of an import is deleted, unless its batch may still come', async (t) => {
@@ -39,4 +40,14 @@ test('a queue whose last process has ended right after its last job is swept', a
   t.notDeepEqual(leftoversIn(other), [])
   await world.advance(90_000)
   t.deepEqual(leftoversIn(other), [])
+})
+
+test('the sweep does not take the parent of a store named log for a queue', async (t) => {
+  const { world, client, other } = await simulated(t, { size: 1 })
+  await queueOf(other).counts()
+  await other.createPath('/app/items/item-1-0000000007', 'not a job')
+  await new Store(client, '/app/log').set('key', 'value')
+  await client.close()
+  await world.advance(70_000)
+  t.deepEqual(namesIn(other, '/app/items'), ['item-1-0000000007'])
 })
