@@ -5,16 +5,18 @@
  * lost its owner for good, and any worker may log that as a crash.
  */
 import { joinPath } from '../../../core/protocol/path.js'
-import { INTERRUPTED, ignore, isOneOf } from '../../../app/api/ignored-errors.js'
+import { withoutContext } from '../../../app/api/caller-context.js'
+import { INTERRUPTED, ignore, ignoring, isOneOf } from '../../../app/api/ignored-errors.js'
 import { op } from '../../../app/api/op.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { deleteOwn } from '../../common/contender-znodes.js'
 import { withParent } from '../../common/parents.js'
 import { peekStat } from '../../common/reads.js'
 import { withQuotaReserve } from '../../common/reserve.js'
+import { sleep } from '../../common/wait-for.js'
+import { UNREADABLE } from '../../log/log-copy.js'
 import type { ReadableLog } from '../../log/log-znodes.js'
-import { OWNER_PREFIX } from '../stored/open-queue.js'
-import type { OpenQueue } from '../stored/open-queue.js'
+import { OWNER_PREFIX, OpenQueue } from '../stored/open-queue.js'
 import type { Command } from '../table/commands.js'
 import type { JobTable } from '../table/job-table.js'
 import type { Job, Run } from '../table/job.js'
@@ -22,6 +24,8 @@ import { Suspects, markOf, ownerPrefixOf } from './suspects.js'
 
 /** Begins the names of the owners of `take` and `takeLocked`, whose crashes do not count. */
 const MANUAL = 'take-'
+/** The pause after an ACL has refused the deletion of an owner. */
+const RETRY_MS = 2000
 
 export function ownerPath({ path }: ReadableLog, owner: string): string {
   return joinPath(path, OWNER_PREFIX + owner)
@@ -50,7 +54,7 @@ export async function createOwner(
   const failure = outcomes.find((outcome) => outcome.status === 'rejected')
   if (failure === undefined) return owner
   // Either znode may exist, even after its request has failed.
-  deleteOwner(session, queue, owner)
+  void tryDelete(session, queue, owner)
   throw failure.reason
 }
 
@@ -60,29 +64,37 @@ export function forgetOwner(session: Coordinator, queue: string, owner: string):
     new Suspects(session, queue).unregister(owner)
 }
 
-export function deleteOwner(session: Coordinator, { log, path }: OpenQueue, owner: string): void {
-  forgetOwner(session, path, owner)
-  deleteOwn(session, ownerPath(log, owner)).catch((error: unknown) => {
+/** Resolves with false if an ACL has refused the deletion. */
+async function tryDelete(session: Coordinator, queue: OpenQueue, owner: string): Promise<boolean> {
+  forgetOwner(session, queue.path, owner)
+  try {
+    await deleteOwn(session, ownerPath(queue.log, owner))
+    return true
+  } catch (error) {
     ignore(error, 'delete the owner of jobs', 'NO_AUTH', INTERRUPTED)
-    if (isOneOf(error, 'NO_AUTH')) session.context.of(Undeleted).logs.set(owner, log.path)
-  })
-}
-
-/** The owners that an ACL has kept from leaving. Their jobs would stay until the session ends. */
-class Undeleted {
-  /** By owner: the path of its log. */
-  readonly logs = new Map<string, string>()
-}
-
-function retryDeletions(session: Coordinator, queue: OpenQueue, { running }: JobTable): void {
-  const { logs } = session.context.of(Undeleted)
-  for (const [owner, log] of logs) {
-    if (log !== queue.log.path) continue
-    logs.delete(owner)
-    if (![...running].some(({ run }) => run!.owner === owner)) continue
-    void queue.writes.send(['leave', owner])
-    deleteOwner(session, queue, owner)
+    return !isOneOf(error, 'NO_AUTH')
   }
+}
+
+/** While an ACL keeps an owner with jobs from leaving, it tries again. No worker need be left. */
+export function deleteOwner(session: Coordinator, queue: OpenQueue, owner: string): void {
+  const hasJobs = ({ running }: JobTable): boolean =>
+    [...running].some(({ run }) => run!.owner === owner)
+  const leave = async (): Promise<void> => {
+    for (let isDeleted = await tryDelete(session, queue, owner); !isDeleted;) {
+      await sleep(session, RETRY_MS)
+      // The former object may have closed.
+      const open = OpenQueue.of(queue.session, queue.path)
+      const isNeeded = await open
+        .read(hasJobs)
+        .catch(ignoring('find the jobs of an owner', UNREADABLE))
+      if (isNeeded === false) return
+      if (isNeeded === undefined) continue
+      void open.writes.send(['leave', owner])
+      isDeleted = await tryDelete(session, open, owner)
+    }
+  }
+  withoutContext(leave).catch(ignoring('release the jobs of an owner', INTERRUPTED))
 }
 
 /** False unless this process sees that the owner is gone. */
@@ -152,7 +164,6 @@ export class OrphanSweep {
   /** Call this periodically, because a sweep can fail. */
   check(table: JobTable): void {
     if (this.#isRunning || !this.#queue.log.source.isExact) return
-    retryDeletions(this.#session, this.#queue, table)
     this.isFreeing = orphansOf(this.#queue.log, table).length > 0
     if (this.isDue || this.isFreeing) void this.#run()
   }

@@ -125,11 +125,11 @@ test('a process warns if it may not delete the value of a finished job', async (
 })
 
 inBoth('a job whose end an ACL has refused runs again when the ACL allows it', async (t, scene) => {
-  const { world, zk, queue } = scene
+  const { world, zk, queue, worker } = scene
   await queue.put('a')
   const first = work(queue, () => zk.setACL(`${PATH}/log`, [{ ...acl.open[0]!, perms: 17 }]))
   t.like(await first.ended, { code: 'NO_AUTH' })
-  const { runs } = work(queue)
+  const { runs } = work(worker)
   await world.advance(3000)
   await zk.setACL(`${PATH}/log`, acl.open)
   await world.advance(10_000)
