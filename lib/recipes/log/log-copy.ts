@@ -204,6 +204,17 @@ export abstract class LogCopy<Table extends LogTable = LogTable, Result = unknow
     return this.#loading !== undefined
   }
 
+  /**
+   * True between the slices of a replica's load, if a new batch would come after all that it loads.
+   * An import can prevent that (`isSequenceLow`).
+   */
+  get mayAppendToLoad(): boolean {
+    const { source } = this.log
+    if (!this.isLoading || this.#currentLoad === undefined || source.isRemote) return false
+    const last = this.#currentLoad.batches.at(-1)
+    return source.nextPosition > Math.max(this.base, last === undefined ? -1 : numberOf(last))
+  }
+
   /** True if the table can be read as it is. */
   get isCurrent(): boolean {
     const { scope } = this.log.session

@@ -63,11 +63,6 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
   protected readonly waiting: Fifo<Write | Read> = new Fifo()
   /** False if other requests of the session may overtake the waiting calls. */
   protected abstract readonly keepsOrder: boolean
-  /**
-   * False if a batch can be written before the table is loaded, so that only its results must wait.
-   * A client always needs the table.
-   */
-  protected readonly needsTable: boolean = true
   /** A larger call gets a batch of its own. */
   protected readonly batchBytesMax: number = Infinity
   readonly #copy: LogCopy<LogTable, Result>
@@ -123,6 +118,14 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
   protected abstract onEnd(call: Write): void
 
   protected abstract isRefusal(result: Result): boolean
+
+  /**
+   * False if a batch can be written before the table is loaded, so that only its results must wait.
+   * A client always needs the table.
+   */
+  protected get needsTable(): boolean {
+    return true
+  }
 
   get isBusy(): boolean {
     return this.#isBusy
@@ -234,7 +237,7 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
   }
 
   get #isAheadOfLoad(): boolean {
-    return !this.needsTable && !this.log.source.isRemote && this.#copy.isLoading
+    return this.#copy.mayAppendToLoad && !this.needsTable
   }
 
   /** Sends one batch, and has its reads answered. Never rejects. */
@@ -378,7 +381,8 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
     })
     if (created?.kind !== 'create') throw new TypeError('the first result must be a create')
     this.#copy.onOwnWrite(created.stat.ctime, sentAt)
-    if ((calls.length > 0 && this.log.source.isRemote) || this.#isAheadOfLoad) await this.#copy.catchUp()
+    if ((calls.length > 0 && this.log.source.isRemote) || this.#isAheadOfLoad)
+      await this.#copy.catchUp()
     this.#copy.tryRead()
     const reply = replyTo(created.stat.czxid)
     if (this.#debugLog.isEnabled)

@@ -22,6 +22,8 @@ export class JobCopy extends LogCopy<JobTable, Result> {
   /** The ids of this process's batches in flight. */
   readonly ownBatches: TransientSet<string | number> = new TransientSet()
   readonly limit: TableLimit = new TableLimit(this.log.session)
+  /** The number of rows in the checkpoint of the last load. */
+  checkpointRows = 0
   protected readonly isObserved = false
   #isOwnBatch = false
 
@@ -36,6 +38,7 @@ export class JobCopy extends LogCopy<JobTable, Result> {
   }
 
   protected beginLoad(): undefined {
+    this.checkpointRows = 0
     const order = (this.order = new JobOrder(this.table, this.order))
     this.table.listener = {
       onChange: (job) => {
@@ -50,6 +53,7 @@ export class JobCopy extends LogCopy<JobTable, Result> {
     checkVersion(head.version)
     super.loadHead(head)
     this.table.lastNumber = head.lastNumber
+    this.checkpointRows = head.keys
   }
 
   protected loadRows(rows: readonly Row[]): void {

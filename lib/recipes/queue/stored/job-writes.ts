@@ -94,7 +94,6 @@ class LastCaller {
 export class JobWrites extends LogWrites<JobWrite, Result> {
   gate: Gate | undefined
   protected readonly keepsOrder = true
-  protected override readonly needsTable: boolean = false
   protected override readonly batchBytesMax: number = BATCH_BYTES_MAX
   readonly #copy: JobCopy
   /** A timeout names the queue, and not its log. */
@@ -111,6 +110,7 @@ export class JobWrites extends LogWrites<JobWrite, Result> {
       attempt: (calls, usesReserve) => this.#attempt(calls, usesReserve),
       refuse: (calls, error) => calls.forEach((call) => this.#refuseUnlessDuplicate(call, error)),
       isSending: () => copy.ownBatches.size > 0,
+      loading: () => copy.loadLocally(),
     })
     this.#copy = copy
     this.#target = { session: log.session, path: parentOf(log.path) }
@@ -170,6 +170,16 @@ export class JobWrites extends LogWrites<JobWrite, Result> {
     if (debugLog.isEnabled) logWrite(this.#target, this.#copy.table, write)
     await this.sendBatch([write], true, (calls, error) => this.refuse(calls, error))
     return result
+  }
+
+  /**
+   * Near the limit of the table, only all its rows tell whether new jobs fit. The estimate lacks
+   * the ids and keys of unloaded jobs, so new processes can exceed the limit by those.
+   */
+  protected override get needsTable(): boolean {
+    const { limit, table, checkpointRows } = this.#copy
+    const unloaded = Math.max(checkpointRows - table.rows.size, 0)
+    return ROW_BYTES * (unloaded + this.#jobsInFlight + this.waiting.length) > limit.room().bytes
   }
 
   protected admission(): (call: JobWrite) => number {

@@ -45,6 +45,8 @@ export interface Writer<Write> {
   refuse(calls: readonly Write[], error: unknown): void
   /** True while a batch of this process is unanswered. */
   isSending(): boolean
+  /** Returns the load of the table, if one is in progress. It never rejects. */
+  loading(): Promise<void> | undefined
 }
 
 function kindOf({ command }: RefusableWrite): Command[0] {
@@ -141,6 +143,9 @@ export class RefusedBatches<Write extends RefusableWrite> {
 
   async #retry(calls: readonly Write[], retry: Retry): Promise<void> {
     const { clock } = this.#log.session
+    // Only the whole table shows the duplicates, and the completed jobs that can make way.
+    const loading = this.#writer.loading()
+    if (loading !== undefined) await loading
     if (calls.some((call) => ORDERED.has(kindOf(call)))) await this.#awaitLaterBatches()
     if (calls.some(addsJob) || (calls.some(hasNote) && clock.mono() >= this.#futileUntil)) {
       for (let isFirst = true; await this.#space.makeRoom(isFirst); isFirst = false) {
