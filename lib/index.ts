@@ -18,9 +18,18 @@ export type { SharedLimit, SharedLimitOptions } from './open/shared-limit.js'
 export type {
   SharedDeadLetter,
   SharedQueue,
+  SharedQueueWithNames,
   SharedQueueWithResults,
-  WorkOptions,
 } from './open/shared-queue.js'
+export type { Job } from './open/job.js'
+export type {
+  CompletedQueueEvent,
+  FailedQueueEvent,
+  QueueEvent,
+  QueueEvents,
+} from './open/queue-events.js'
+export type { NamedItem, NewJob, WorkOptions } from './open/queue-types.js'
+export type { PutAllOptions } from './recipes/queue/stored/put-all-command.js'
 export type { SettingsOptions, SharedSettings } from './open/shared-settings.js'
 export { DELETE } from './app/api/update-result.js'
 export type { SharedStore, SharedStoreOptions, StoreChangeOptions } from './open/shared-store.js'

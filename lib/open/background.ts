@@ -80,12 +80,13 @@ export async function deliver(
 
 /**
  * Returns a function that calls listeners in order, each after the promise of the one before. It is
- * for the events of jobs, which may end during a drain. A drain waits for all these calls.
+ * for the events of jobs, which may end during a drain. A drain waits for all these calls. The
+ * function returns a promise unless the call has already ended. It never rejects.
  */
 export function inOrder(
   service: OpenService,
   context: ErrorContext,
-): (listener: () => unknown) => void {
+): (listener: () => unknown) => Promise<void> | undefined {
   // `stop` does not wait for these calls.
   const own = { ...context }
   let last: Promise<void> | undefined
@@ -101,12 +102,12 @@ export function inOrder(
       return undefined
     }
     const calling = last === undefined ? call() : last.then(call)
-    if (calling === undefined) return end()
+    if (calling === undefined) return (end(), undefined)
     const ended = calling.then(() => {
       if (last === ended) last = undefined
       end()
     })
-    last = ended
+    return (last = ended)
   }
 }
 

@@ -18,6 +18,8 @@ export class DeadLetter {
   readonly error: string
   /** Up to 1,000 characters of the stack trace. */
   readonly stack: string | undefined
+  /** The `name` option of `put`, if there was one. */
+  readonly name: string | undefined
   /** The `id` option of `put`, if there was one. A dead letter does not block that id. */
   readonly id: string | undefined
   /** The `key` option of `put`, if there was one. */
@@ -39,6 +41,7 @@ export class DeadLetter {
     this.data = listed.data
     this.error = listed.error ?? ''
     this.stack = listed.stack
+    this.name = listed.name
     this.id = listed.id
     this.key = listed.key
     this.createdAt = listed.createdAt

@@ -26,6 +26,8 @@ export interface ListedItem<T = Buffer> {
   readonly data: Buffer
   /** A name for messages: the queue's path and the job's number. There is no such znode. */
   readonly path: string
+  /** The `name` option of `put`, if there was one. */
+  readonly name?: string | undefined
   /** The `id` option of `put`, if there was one. */
   readonly id: string | undefined
   /** The `key` option of `put`, if there was one. */
@@ -56,7 +58,7 @@ export interface ListedItem<T = Buffer> {
   readonly progress?: unknown
 }
 
-/** A job that a worker with `keepCompleted` has completed, as `get` and `list` return it. */
+/** A completed job that is kept, as `get` and `list` return it. */
 export interface CompletedItem<T = Buffer, Result = unknown> extends Omit<ListedItem<T>, 'state'> {
   /** Tells a completed job from the others that `get` returns. */
   readonly state: 'completed'

@@ -81,11 +81,13 @@ export async function scan(
   queue: OpenQueue,
   table: JobTable,
   state: ListedState,
+  name?: string,
 ): Promise<LazyList<Found>> {
   const now = queue.copy.now()
   const all = state === 'waiting' || state === 'delayed' ? table.jobs.values() : table[state]
   const list = new LazyList(queue.session, ORDERS[state])
   await inSlices(queue.session, Array.from(all), (job) => {
+    if (name !== undefined && name !== job.options?.name) return
     const found = table.has(job) ? foundOf(queue, job, now) : undefined
     if (found?.state === state) list.add(found)
   })
@@ -115,6 +117,11 @@ export async function fetchListed(
   return list.map(({ job }) => byNumber.get(job.number))
 }
 
+/** Returns the job's name as a property, which a job without one lacks. */
+export function nameOf({ options }: Job): { readonly name: string } | undefined {
+  return options?.name === undefined ? undefined : { name: options.name }
+}
+
 export function errorOf(state: ListedState, { error }: Note): string | undefined {
   return error ?? (state === 'dead' ? 'the state was full, so the error was not stored' : undefined)
 }
@@ -128,6 +135,7 @@ function fieldsOf({ path, copy }: OpenQueue, job: Job, state: ListedState): Fiel
   const changedAt = dateOf(job.changedAt)
   return {
     path: labelOf(path, job.number),
+    ...nameOf(job),
     id,
     key,
     priority,

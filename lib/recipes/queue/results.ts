@@ -2,6 +2,7 @@
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { onAbort, throwIfAborted } from '../../app/api/abort.js'
 import { describe } from '../../app/api/arguments.js'
+import { handledElsewhere } from '../../app/api/ignored-errors.js'
 import { perPath } from '../common/per-path.js'
 import { abortable } from '../common/requests.js'
 import { fetchListed, foundOf } from './listing.js'
@@ -15,19 +16,34 @@ export async function awaitResult(
   id: string,
   signal: AbortSignal | undefined,
 ): Promise<unknown> {
+  const { copy, writes } = queue
+  let number = 0
+  const mark = (): void =>
+    void writes.send(['await', id]).then((found) => (number = Number(found)), handledElsewhere)
+  // The mark must not wait for the read, because the job may end meanwhile.
+  const known = copy.isCurrent ? copy.table.find(id) : undefined
+  if (!signal?.aborted && (needsMark(known) || queue.lastPut?.isOpen === true)) mark()
   const ending = queue.read(
     (table) => {
       throwIfAborted(signal)
-      const job = table.find(id)
-      return job && Waits.of(queue).forEnd(job, signal)
+      // A later call in the mark's batch may have given the id to another job.
+      const job = number > 0 ? table.jobs.get(number) : table.find(id)
+      if (job?.id !== id) return undefined
+      if (needsMark(job)) mark()
+      return Waits.of(queue).forEnd(job, signal)
     },
     { signal },
   )
   // The caller may reuse the id at once.
-  queue.writes.readFirst()
+  writes.readFirst()
   const ended = await ending
   const [listed] = ended ? await abortable(fetchListed(queue, [ended]), signal) : []
   return resultOf(listed, id, queue.path)
+}
+
+/** True if the job's worker does not know yet that it must store the result. */
+function needsMark(job: Job | undefined): boolean {
+  return (job?.state === 'waiting' || job?.state === 'running') && !job.isAwaited
 }
 
 function resultOf(job: Listed | undefined, id: string, path: string): unknown {
@@ -37,7 +53,7 @@ function resultOf(job: Listed | undefined, id: string, path: string): unknown {
     throw new ZooKeeperError('JOB_FAILED', `${name} has failed: ${job.error}`, { path })
   const message = job
     ? `${name} is completed, but its result was not stored: ${job.error}`
-    : `${name} has no result: it is unknown, was cancelled or cleared, or is not kept by the option 'keepCompleted' of its worker`
+    : `${name} has no result: it is unknown, was cancelled or cleared, or had ended before this call and is not kept by the option 'keepCompleted' of its worker`
   throw new ZooKeeperError('NO_RESULT', message, { path })
 }
 

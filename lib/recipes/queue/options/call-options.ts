@@ -33,6 +33,8 @@ export interface PauseOptions extends TimeoutOptions {
 
 /** The options of `list`. */
 export interface ListOptions extends TimeoutOptions {
+  /** Lists only the jobs with this name. */
+  readonly name?: string | undefined
   /**
    * The number of items to skip, for pagination.
    *

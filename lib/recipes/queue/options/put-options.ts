@@ -8,7 +8,7 @@ import {
 import { checkText } from '../../../app/api/short-name.js'
 import type { OptionSet } from '../../../core/base/option-set.js'
 import type { TimeoutOptions } from '../../common/timeouts.js'
-import { DELAY_MS_MAX, RETRY_DELAY_MS_MAX, delayOf } from './delays.js'
+import { DELAY_MS_MAX, checkBackoff, delayOf } from './delays.js'
 import { checkCount } from './retry-options.js'
 
 const PRIORITY_DEFAULT = 100
@@ -16,6 +16,11 @@ const PRIORITY_MAX = 9999
 
 /** The options of `put`. */
 export interface PutOptions extends TimeoutOptions {
+  /**
+   * The kind of job, in up to 1,024 characters. Lists show it, and the `work` of a queue of `open`
+   * can have a function for each name.
+   */
+  readonly name?: string | undefined
   /**
    * An integer from 0 to 9,999. Items with lower numbers are taken first, and can starve those with
    * higher numbers.
@@ -43,10 +48,14 @@ export interface PutOptions extends TimeoutOptions {
    */
   readonly attempts?: number | undefined
   /**
-   * The backoff in ms before this item's second attempt, from 0 to 3,600,000. It doubles with each
-   * failure, up to an hour. Overrides the consumer's option.
+   * The backoff in ms before this item's second attempt, up to 3,650 days. It doubles with each
+   * failure, up to `maxRetryDelay`. Overrides the consumer's option.
    */
   readonly retryDelay?: number | undefined
+  /**
+   * The longest backoff in ms: up to 3,650 days, or `Infinity`. Overrides the consumer's option.
+   */
+  readonly maxRetryDelay?: number | undefined
   /**
    * A positive integer. The call rejects with `QUOTA_EXCEEDED` if the queue already has this many
    * waiting, delayed and running items. The bound is exact, also for concurrent calls of many
@@ -67,12 +76,12 @@ export interface PutOnceOptions extends PutOptions {
    */
   readonly id: string | undefined
   /**
-   * If true, an existing item with this id gets the new data, `attempts` and `retryDelay`. It keeps
-   * its priority, key and position, and its counts of failures and crashes restart at zero. If it
-   * is running, it runs once more afterwards. A `delay` counts from this call, which debounces the
-   * item. Without `delay`, an item that has been delayed ever since it was added keeps its due
-   * time, and any other is due now. Requires `id`. The call rejects with `BAD_ARGUMENTS` if it has
-   * a `priority` or a `key` that the existing item does not have.
+   * If true, an existing item with this id gets the new data, `name` and options for retries. It
+   * keeps its priority, key and position, and its counts of failures and crashes restart at zero.
+   * If it is running, it runs once more afterwards. A `delay` counts from this call, which
+   * debounces the item. Without `delay`, an item that has been delayed ever since it was added
+   * keeps its due time, and any other is due now. Requires `id`. The call rejects with
+   * `BAD_ARGUMENTS` if it has a `priority` or a `key` that the existing item does not have.
    *
    * @default false
    */
@@ -80,6 +89,7 @@ export interface PutOnceOptions extends PutOptions {
 }
 
 export const PUT_OPTIONS: OptionSet<PutOnceOptions> = {
+  name: true,
   priority: true,
   delay: true,
   id: true,
@@ -87,6 +97,7 @@ export const PUT_OPTIONS: OptionSet<PutOnceOptions> = {
   replace: true,
   attempts: true,
   retryDelay: true,
+  maxRetryDelay: true,
   maxLength: true,
   signal: true,
   timeout: true,
@@ -95,14 +106,15 @@ export const PUT_OPTIONS: OptionSet<PutOnceOptions> = {
 /** @throws TypeError (`BAD_ARGUMENTS`) if an option is invalid. */
 export function checkPut(options: Partial<PutOnceOptions>): { priority: number; delayMs: number } {
   const { priority = PRIORITY_DEFAULT, id, key, attempts, retryDelay, replace } = options
-  const { maxLength = Infinity } = options
+  const { name, maxLength = Infinity } = options
   const delay = delayOf(options)
   checkInteger('priority', priority, PRIORITY_MAX, 0)
   checkDuration('delay', delay, 0, DELAY_MS_MAX)
+  if (name !== undefined) checkText("option 'name'", name)
   if (id !== undefined) checkText("option 'id'", id)
   if (key !== undefined) checkText("option 'key'", key)
   if (attempts !== undefined) checkCount('attempts', attempts)
-  if (retryDelay !== undefined) checkDuration('retryDelay', retryDelay, 0, RETRY_DELAY_MS_MAX)
+  checkBackoff(retryDelay, options.maxRetryDelay)
   if (maxLength !== Infinity) checkInteger('maxLength', maxLength, Number.MAX_SAFE_INTEGER, 1)
   checkBoolean('replace', replace)
   if (replace === true && id === undefined)

@@ -1,7 +1,7 @@
 /** The options of a worker that control retries, and their checks. */
-import { badArguments, checkDuration, describe } from '../../../app/api/arguments.js'
+import { badArguments, describe } from '../../../app/api/arguments.js'
 import { ignoring } from '../../../app/api/ignored-errors.js'
-import { DELAY_MS_MAX, RETRY_DELAY_MS_MAX } from './delays.js'
+import { DELAY_MS_MAX, checkBackoff } from './delays.js'
 
 const ATTEMPTS = 5
 const DELAY_MS = 1000
@@ -28,12 +28,17 @@ export interface RetryOptions<Delay = number> {
    */
   readonly attempts?: number | undefined
   /**
-   * The backoff in ms before the second attempt, from 0 to 3,600,000. It doubles with each failure,
-   * up to an hour. Or pass a {@link RetryDelay} function. Other items run meanwhile.
+   * The backoff in ms before the second attempt, up to 3,650 days. It doubles with each failure, up
+   * to `maxRetryDelay`. Or pass a {@link RetryDelay} function. Other items run meanwhile.
    *
    * @default 1000
    */
   readonly retryDelay?: Delay | undefined
+  /**
+   * The longest backoff in ms: up to 3,650 days, or `Infinity`. By default it is an hour, or
+   * `retryDelay` if that is longer. It does not apply to a {@link RetryDelay} function.
+   */
+  readonly maxRetryDelay?: number | undefined
   /**
    * The number of crashes or session expiries during an item's attempts after which it becomes a
    * dead letter: a positive integer, or `Infinity`. This stops a poison message.
@@ -54,18 +59,19 @@ export interface RetryOptions<Delay = number> {
 export interface RetryRules {
   readonly attempts: number
   readonly delayMs: number
+  readonly delayMsMax: number | undefined
   readonly customDelay?: RetryDelay
   readonly deaths: number
 }
 
 export function retryRules(options: RetryOptions<number | RetryDelay> | undefined): RetryRules {
-  const { attempts = ATTEMPTS, retryDelay, deaths } = options ?? {}
+  const { attempts = ATTEMPTS, retryDelay, maxRetryDelay, deaths } = options ?? {}
   checkCount('attempts', attempts)
   if (deaths !== undefined && deaths !== Infinity) checkCount('deaths', deaths)
-  const rules = { attempts, deaths: deaths ?? DEATHS }
+  checkBackoff(typeof retryDelay === 'function' ? undefined : retryDelay, maxRetryDelay)
+  const rules = { attempts, deaths: deaths ?? DEATHS, delayMsMax: maxRetryDelay }
   if (typeof retryDelay === 'function')
     return { ...rules, delayMs: DELAY_MS, customDelay: retryDelay }
-  if (retryDelay !== undefined) checkDuration('retryDelay', retryDelay, 0, RETRY_DELAY_MS_MAX)
   return { ...rules, delayMs: retryDelay ?? DELAY_MS }
 }
 

@@ -65,10 +65,12 @@ export const QUEUE_SCHEDULE_OPTIONS: OptionSet<QueueScheduleOptions> = {
   timeZone: true,
   missed: true,
   overlap: true,
+  name: true,
   priority: true,
   key: true,
   attempts: true,
   retryDelay: true,
+  maxRetryDelay: true,
   signal: true,
   timeout: true,
 }
@@ -94,6 +96,8 @@ export interface QueueSchedule<Value = Buffer> {
    * `overlap: false` has it.
    */
   readonly skipped?: number
+  /** The name of each job, if the schedule has that option. */
+  readonly name?: string | undefined
   /** The priority of each job. */
   readonly priority: number
   /** The ordering key of each job. */
@@ -102,6 +106,8 @@ export interface QueueSchedule<Value = Buffer> {
   readonly attempts: number | undefined
   /** If set, it overrides the worker's `retryDelay`. */
   readonly retryDelay: number | undefined
+  /** If set, it overrides the worker's `maxRetryDelay`. */
+  readonly maxRetryDelay?: number | undefined
   /** The next time. It is in the past while no worker can put the job. */
   readonly nextAt: Date
   /** The time of the last job that was put; `undefined` before the first. */
@@ -133,6 +139,7 @@ export function checkDefinition(
   checkMissed(missed)
   checkBoolean('overlap', overlap)
   const { priority } = checkPut(options)
+  const { name, maxRetryDelay } = options
   const rest = {
     missed,
     priority,
@@ -140,6 +147,9 @@ export function checkDefinition(
     attempts,
     retryDelay,
     ...(overlap === false && { overlap }),
+    ...(name !== undefined && { name }),
+    // JSON has no `Infinity`.
+    ...(maxRetryDelay !== undefined && { maxRetryDelay: Math.min(maxRetryDelay, DELAY_MS_MAX) }),
   }
   if (typeof when === 'string') return { id, when, timeZone, ...rest }
   if (typeof when?.every !== 'number') {

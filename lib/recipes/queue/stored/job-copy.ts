@@ -17,6 +17,8 @@ export class JobCopy extends LogCopy<JobTable, Result> {
   order: JobOrder = new JobOrder(this.table)
   /** Called while a new batch is applied, so it must not read the table. */
   onChange: ((job: Job) => void) | undefined
+  /** Like `onChange`. A reload does not repeat it, and skips what only a checkpoint has. */
+  onOutcome: ((job: Job, isSuccess: boolean) => void) | undefined
   /** Called if a batch of this process has freed a segment. */
   onUnused: ((segment: Segment) => void) | undefined
   /** The ids of this process's batches in flight. */
@@ -26,11 +28,13 @@ export class JobCopy extends LogCopy<JobTable, Result> {
   checkpointRows = 0
   protected readonly isObserved = false
   #isOwnBatch = false
+  #isNewBatch = false
+  #newestZxid = 0
 
   override close(): void {
     this.count(undefined)
     super.close()
-    this.order = new JobOrder(this.table)
+    this.order = new JobOrder(this.table, this.order)
   }
 
   protected createTable(): JobTable {
@@ -45,6 +49,7 @@ export class JobCopy extends LogCopy<JobTable, Result> {
         order.update(job)
         this.onChange?.(job)
       },
+      onOutcome: (job, isSuccess) => void (this.#isNewBatch && this.onOutcome?.(job, isSuccess)),
       onUnused: (segment) => void (this.#isOwnBatch && this.onUnused?.(segment)),
     }
   }
@@ -62,9 +67,11 @@ export class JobCopy extends LogCopy<JobTable, Result> {
 
   protected applyBatch(
     { commands, seen }: CommandBatch<StoredCommands>,
-    { ctime }: Stat,
+    { ctime, czxid }: Stat,
   ): Result[] {
     this.#isOwnBatch = this.ownBatches.has(seen)
+    this.#isNewBatch = czxid > this.#newestZxid
+    if (this.#isNewBatch) this.#newestZxid = czxid
     return this.table.apply(commands, ctime, String(seen))
   }
 

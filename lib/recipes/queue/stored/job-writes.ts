@@ -26,6 +26,7 @@ import {
   addsJob,
   mayUseReserve,
   omitNotes,
+  putsOf,
   queueFullError,
   shorten,
 } from './refused-batches.js'
@@ -55,6 +56,8 @@ export class JobWrite implements LogWrite {
   /** It has as many bytes as the command says. */
   payload: Payload | undefined
   ops: readonly Op[] | undefined
+  /** Returns what takes the place of a `complete` that has returned `'awaited'`. */
+  withNote: (() => readonly [Command, string]) | undefined
   /** The refusal for which the payload was left out. */
   omittedFor: Refusal | undefined
   /** These two belong to refused-batches.ts. */
@@ -191,25 +194,28 @@ export class JobWrites extends LogWrites<JobWrite, Result> {
       else call.command = command
       if (command !== undefined && addsJob(call)) {
         room ??= this.#copy.limit.room()
-        if (ROW_BYTES * ++jobs > room.bytes && !this.#hasId(command as Put | Replace))
+        const puts = putsOf(call)
+        if (ROW_BYTES * (jobs + puts.length) > room.bytes && !puts.every(this.#hasId))
           call.answer.reject(queueFullError(this.#target.path, room.limit))
+        else jobs += puts.length
       }
       return command === undefined ? 0 : bytesAtMost(command, call.payload)
     }
   }
 
-  #hasId([, , id]: Put | Replace): boolean {
+  readonly #hasId = ([, , id]: Put | Replace): boolean => {
     const state = id === null ? undefined : this.#copy.table.find(id)?.state
     return state === 'waiting' || state === 'running'
   }
 
   /** A duplicate needs no space. An earlier call may free its id, so a read must confirm it. */
   #refuseUnlessDuplicate(call: JobWrite, error: unknown): void {
-    const command = call.command as Command
-    if (command[0] !== 'put' || call.ops !== undefined || !this.#hasId(command))
+    const kind = (call.command as Command)[0]
+    const isDuplicate = (): boolean => putsOf(call).every(this.#hasId)
+    if ((kind !== 'put' && kind !== 'putAll') || call.ops !== undefined || !isDuplicate())
       return this.refuse([call], error)
     const confirm = (): Result => {
-      if (!this.#hasId(command)) throw error
+      if (!isDuplicate()) throw error
       return 0
     }
     this.onEnd(call)
@@ -230,7 +236,8 @@ export class JobWrites extends LogWrites<JobWrite, Result> {
       call.batchId = batchId
       if (call.payload === undefined) return command
       isShortened ||= call.isShortened
-      if (!hasSegment) return ['complete', 0, command[2], command[3], command[4], call.payload]
+      if (!hasSegment)
+        return ['complete', 0, ...command.slice(2, 5), call.payload, ...command.slice(6)]
       segmentBytes += command[1] as number
       addsJobs ||= addsJob(call)
       return command
@@ -255,7 +262,12 @@ export class JobWrites extends LogWrites<JobWrite, Result> {
 
   protected deliver(call: JobWrite, result: Result, zxid: number): void {
     call.zxid = zxid
-    call.answer.resolve(result)
+    if (result !== 'awaited') return call.answer.resolve(result)
+    // If the note was refused, the job must end without it.
+    const plain = (call.command as Command).slice(0, 5) as unknown as Command
+    ;[call.command, call.payload] = call.withNote?.() ?? [plain, undefined]
+    call.withNote = undefined
+    this.enqueue(call)
   }
 
   protected async onNoSpace(calls: readonly JobWrite[], error: unknown): Promise<void> {
@@ -287,7 +299,7 @@ export class JobWrites extends LogWrites<JobWrite, Result> {
   protected onUnreadable(): undefined {}
 
   protected reserve(calls: readonly JobWrite[]): () => void {
-    const jobs = calls.filter(addsJob).length
+    const jobs = calls.reduce((sum, call) => sum + putsOf(call).length, 0)
     this.#jobsInFlight += jobs
     return () => void (this.#jobsInFlight -= jobs)
   }

@@ -52,6 +52,8 @@ export interface QueueListener {
   onUpdate(): void
   /** Called while a batch is applied, so it must not read the table. */
   readonly onChange?: ((job: Job) => void) | undefined
+  /** Like `onChange`, for the success or the failure of an attempt. */
+  onOutcome?(job: Job, isSuccess: boolean): void
   /** True while the listener waits for what other processes write. */
   readonly isWaiting: boolean
 }
@@ -77,6 +79,8 @@ export class OpenQueue {
   ownersGone = 0
   /** The number of the program's calls that have written. */
   calls = 0
+  /** The last of them that adds a job. */
+  lastPut: { readonly isOpen: boolean } | undefined
   readonly #compactor: Compactor
   readonly #gate: ConversionGate
   readonly #space: QueueSpace
@@ -233,6 +237,9 @@ export class OpenQueue {
     copy.onChange = (job) => {
       for (const listener of this.#listeners) listener.onChange?.(job)
     }
+    copy.onOutcome = (job, isSuccess) => {
+      for (const listener of this.#listeners) listener.onOutcome?.(job, isSuccess)
+    }
     copy.onUnused = (segment) => {
       if (this.segments.onUnused(segment)) microtask(() => void this.segments.deleteUnused())
     }
@@ -304,9 +311,9 @@ export class OpenQueue {
     const { copy, writes } = this
     const { position, base } = copy
     const now = this.session.clock.mono()
-    // Only a batch ends a timed pause, which would keep a checkpoint.
-    const isPauseOver = table.pausedUntil > 0 && table.pausedUntil <= copy.now()
-    if (copy.isTimeInDoubt(this.#lastCheck.position) || isPauseOver) writes.publishLeaderTime()
+    // Only a batch ends a timed pause or removes an awaited result, which would keep a checkpoint.
+    const isOver = Math.min(table.pausedUntil || Infinity, table.awaitedUntil) <= copy.now()
+    if (copy.isTimeInDoubt(this.#lastCheck.position) || isOver) writes.publishLeaderTime()
     const isQuiet = position === this.#lastCheck.position && !writes.isBusy
     const baseAt = base === this.#lastCheck.base ? this.#lastCheck.baseAt : now
     this.#lastCheck = { position, base, baseAt }
@@ -320,7 +327,8 @@ export class OpenQueue {
       const holdsOthersUp = copy.replies.size > 1 && writes.acked !== undefined
       if (holdsOthersUp || this.#compactor.hasOverdueReply()) return writes.flush()
     }
-    this.#usedAt = this.#listeners.size > 0 ? now : (this.#usedAt ?? now)
+    const isNeeded = this.#listeners.size > 0 || (table.awaited.size > 0 && !isOver)
+    this.#usedAt = isNeeded ? now : (this.#usedAt ?? now)
     const isUnused = now - this.#usedAt >= this.unusedMs + table.bytes / IDLE_BYTES_PER_MS
     if (isUnused && !this.#isUsed)
       return writes.acked === undefined ? this.#close() : writes.flush()

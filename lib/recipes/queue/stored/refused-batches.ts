@@ -12,14 +12,25 @@ import { parentOf } from '../../../core/protocol/path.js'
 import { INTERRUPTED, ignore } from '../../../app/api/ignored-errors.js'
 import { syncAhead } from '../../log/log-znodes.js'
 import type { LogRef } from '../../log/log-znodes.js'
-import type { Command } from '../table/commands.js'
+import type { Command, Put, Replace } from '../table/commands.js'
 import type { Note } from './notes.js'
 import type { QueueSpace } from './queue-space.js'
 
 /** The commands whose payload is a note, without which they still work. */
 const ENDING = new Set<Command[0]>(['complete', 'fail', 'backOff', 'bury'])
+const WITH_VALUE = new Set<Command[0]>(['put', 'putAll', 'replace', 'update'])
 /** The calls of a program that must not overtake each other. */
-const ORDERED = new Set<Command[0]>(['put', 'replace', 'cancel', 'runNow', 'pause', 'resume'])
+const ORDERED = new Set<Command[0]>([
+  'put',
+  'putAll',
+  'replace',
+  'update',
+  'cancel',
+  'purge',
+  'runNow',
+  'pause',
+  'resume',
+])
 const ERROR_LENGTH_MAX = 300
 const RESULT_BYTES_MAX = 8192
 /** If freeing space has not helped, errors and results do not wait for it again for this long. */
@@ -53,8 +64,16 @@ function kindOf({ command }: RefusableWrite): Command[0] {
   return (command as Command)[0]
 }
 
+/** True if the call stores the value of a job. */
 export function addsJob(call: RefusableWrite): boolean {
-  return kindOf(call) === 'put' || kindOf(call) === 'replace'
+  return WITH_VALUE.has(kindOf(call))
+}
+
+/** Returns the commands of the call that may add a row to the table. */
+export function putsOf(call: RefusableWrite): readonly (Put | Replace)[] {
+  const command = call.command as Command
+  if (command[0] === 'putAll') return command[2]
+  return command[0] === 'put' || command[0] === 'replace' ? [command] : []
 }
 
 export function hasNote(call: RefusableWrite): boolean {

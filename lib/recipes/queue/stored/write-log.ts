@@ -57,6 +57,12 @@ function describerOf(table: JobTable, command: Command): Describe | undefined {
         return `${label} was ${verb}${delayMs ? ` with a delay of ${delayMs} ms` : ''}`
       }
     }
+    case 'putAll':
+      return (count) => count !== 'full' && `${String(count)} jobs were put at once`
+    case 'update':
+      return about(command[2], 'has stored a new value')
+    case 'purge':
+      return about(command[1], 'was removed')
     case 'complete':
       return ending(command[2], 'is completed')
     case 'bury': {

@@ -23,6 +23,7 @@ export interface PortableJob {
   readonly crash?: Job['crash']
   readonly retryDelayMs?: number | undefined
   readonly history?: Job['history'] | undefined
+  readonly isAwaited?: boolean | undefined
   readonly options?: JobOptions | undefined
 }
 
@@ -57,6 +58,7 @@ export function adopt(portable: PortableJob, number: number, { time, shiftMs }: 
   job.crash = portable.crash
   job.retryDelayMs = portable.retryDelayMs ?? 0
   job.history = portable.history ?? 'new'
+  job.isAwaited = portable.isAwaited ?? false
   job.options = portable.options
   return job
 }
@@ -80,6 +82,7 @@ export function portableOf(job: Job, { time, shiftMs }: LogTable): PortableJob {
     crash: job.crash,
     retryDelayMs: job.retryDelayMs || undefined,
     history: history === 'new' ? undefined : history,
+    isAwaited: job.isAwaited || undefined,
     options,
   }
 }

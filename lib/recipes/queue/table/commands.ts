@@ -12,6 +12,8 @@ import type { JobOptions, JobState } from './job.js'
 
 /** The version of the commands and of the rows of a checkpoint. */
 export const VERSION = 1
+/** How long a result stays that is stored only for the calls that have waited for it. */
+export const AWAITED_MS = 60_000
 
 /**
  * Adds a job, unless one with its id is waiting or running. Returns its number, or 0; or `'full'`
@@ -26,6 +28,17 @@ export type Put = readonly [
   delayMs: number,
   options?: JobOptions | null,
   maxLength?: number,
+]
+
+/**
+ * Applies all these commands, which share its bytes, and returns the number of new jobs. If they
+ * would leave more than `maxLength` jobs unfinished, it applies none, and returns `'full'`.
+ */
+export type PutAll = readonly [
+  kind: 'putAll',
+  bytes: number,
+  puts: readonly Put[],
+  maxLength: number | null,
 ]
 
 /**
@@ -55,6 +68,9 @@ export type Take = readonly [kind: 'take', owner: string, count: number, offered
 /**
  * Ends a job with success, and keeps it if there is a note, here or in the segment. That also holds
  * after its run has been lost, while the job waits with the same version.
+ *
+ * With `onlyIfAwaited`, only an awaited job is kept, and only for `AWAITED_MS`. If the note of such
+ * a job is missing, the command has no effect, and returns `'awaited'`.
  */
 export type Complete = readonly [
   kind: 'complete',
@@ -62,7 +78,8 @@ export type Complete = readonly [
   job: number,
   run: string,
   version: string,
-  note?: string,
+  note?: string | null,
+  onlyIfAwaited?: true,
 ]
 
 /** Returns the job to its place, with one more failure. */
@@ -105,6 +122,7 @@ export type Adopt = readonly [kind: 'adopt', bytes: number, adoption: Adoption]
 export type Command =
   | Adopt
   | Put
+  | PutAll
   | Replace
   | Take
   | Complete
@@ -124,6 +142,12 @@ export type Command =
   /** Releases all jobs of that owner. */
   | readonly [kind: 'leave', owner: string]
   | readonly [kind: 'progress', job: number, run: string, text: string]
+  /** Gives the job a new value, unless it was replaced. Returns whether the run still exists. */
+  | readonly [kind: 'update', bytes: number, job: number, run: string]
+  /** Sets `isAwaited` in the unfinished job with that id. Returns its number, or 0. */
+  | readonly [kind: 'await', id: string]
+  /** Cancels the job with that id even if it runs, and removes all ended jobs with it. */
+  | readonly [kind: 'purge', id: string]
   | readonly [kind: 'cancel', target: Target, evenIfRunning: boolean]
   /** Ends the delay or the backoff. */
   | readonly [kind: 'runNow', target: Target]
@@ -139,7 +163,7 @@ export type Command =
   | readonly [kind: 'move', bytes: number, job: number, segment: string, start: number]
 
 /** The commands that are not described above return whether they had an effect. */
-export type Result = boolean | number | 'conflict' | 'full' | readonly number[]
+export type Result = boolean | number | 'conflict' | 'full' | 'awaited' | readonly number[]
 
 /** The commands of a batch, after a header. A batch without commands has no header either. */
 export type StoredCommands = readonly [] | readonly [Header, ...Command[]]

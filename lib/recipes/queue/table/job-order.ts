@@ -7,6 +7,9 @@
  * repeats and first attempts alternate once a first attempt has waited for `STARVING_MS` while
  * repeats had a third of the runs of its priority. Among the repeats, the one that has been due
  * longest goes first.
+ *
+ * A worker may take only the jobs of some names. Each such name has its own sets of free jobs. All
+ * other jobs share theirs, so a program may use any number of names.
  */
 import type { JobRecords } from './job-records.js'
 import type { Job } from './job.js'
@@ -17,6 +20,8 @@ const STARVING_MS = 2000
 const DEBT_MAX = 1000
 /** One call of `advance` frees at most this many jobs, so that the event loop is not blocked. */
 const FREED_MAX = 5000
+/** Nor does it sort more than this many by their names. */
+const SORTED_MAX = 20_000
 /** If the estimate of the time falls by more than this, all jobs that it has freed are checked. */
 const SET_BACK_MS = 1000
 
@@ -27,16 +32,24 @@ interface Debt {
   wasRepeat: boolean
 }
 
+/** The names whose jobs a worker takes; `undefined` for all jobs. */
+export type Names = readonly string[] | undefined
+
+class FreeJobs {
+  readonly firstAttempts = new SortedJobs(byPlace)
+  readonly repeats = new SortedJobs(byDueTime)
+}
+
 export class JobOrder {
   /** An upper bound for the `retryDelayMs` of the delayed jobs. */
   retryDelayMsMax = 0
   readonly rests: Rests
   readonly #table: JobRecords
-  readonly #firstAttempts = new SortedJobs(byPlace)
-  readonly #repeats = new SortedJobs(
-    (left, right) =>
-      left.priority - right.priority || left.dueAt - right.dueAt || byPlace(left, right),
-  )
+  /** The first are those without a name in `#byName`. */
+  readonly #free = [new FreeJobs()]
+  readonly #byName = new Map<string, FreeJobs>()
+  /** The jobs that may still be in the wrong set after `addNames`. */
+  #unsorted: Iterator<Job, undefined> | undefined
   readonly #delayed = new SortedJobs((left, right) => left.dueAt - right.dueAt)
   /** The due jobs that this process leaves to others for a while. */
   readonly #resting = new SortedJobs((left, right) => restEndOf(left) - restEndOf(right))
@@ -49,6 +62,7 @@ export class JobOrder {
     this.#table = table
     this.rests = former?.rests ?? new Rests()
     this.#debts = former === undefined ? new Map() : former.#debts
+    if (former !== undefined) this.addNames([...former.#byName.keys()])
   }
 
   /** As of the last `advance`. */
@@ -56,10 +70,27 @@ export class JobOrder {
     return this.#delayed.size
   }
 
+  /** Call this before the names are used. `advance` does the work. */
+  addNames(names: readonly string[]): void {
+    for (const name of names) {
+      if (this.#byName.has(name)) continue
+      const free = new FreeJobs()
+      this.#free.push(free)
+      this.#byName.set(name, free)
+      if (this.#table.jobs.size > 0) this.#unsorted = this.#table.jobs.values()
+    }
+  }
+
   /** The priority of the first free job; `Infinity` if there is none. */
-  get firstPriority(): number {
-    const [first, repeat] = [this.#firstAttempts.first, this.#repeats.first]
-    return Math.min(first?.priority ?? Infinity, repeat?.priority ?? Infinity)
+  firstPriority(names?: Names): number {
+    let priority = Infinity
+    for (const { firstAttempts, repeats } of this.#freeOf(names))
+      priority = Math.min(
+        priority,
+        firstAttempts.first?.priority ?? Infinity,
+        repeats.first?.priority ?? Infinity,
+      )
+    return priority
   }
 
   /** When `advance` has more to do. */
@@ -84,6 +115,12 @@ export class JobOrder {
     this.#now = now
     if (isSetBack)
       for (const job of this.#table.jobs.values()) if (job.dueAt > now) this.update(job)
+    for (let count = 0; this.#unsorted !== undefined; count++) {
+      if (count === SORTED_MAX) return false
+      const job = this.#unsorted.next().value
+      if (job === undefined) this.#unsorted = undefined
+      else if (job.options?.name !== undefined) this.update(job)
+    }
     for (let count = 0; this.nextAt <= now; count++) {
       if (count === FREED_MAX) return false
       const delayed = this.#delayed.first
@@ -97,21 +134,24 @@ export class JobOrder {
    *
    * @param ending Running jobs that the same batch ends, so that the next ones of their keys count.
    */
-  first(count: number, ending: readonly Job[]): Job[] {
+  first(count: number, ending: readonly Job[], names?: Names): Job[] {
+    const free = this.#freeOf(names)
     const refiled: Job[] = []
     for (const { next, state } of ending) if (state === 'running' && next) refiled.push(next)
     for (const job of refiled) this.#file(job, true)
     const jobs: Job[] = []
     while (jobs.length < count) {
-      const set = this.#nextSet(jobs.at(-1))
-      const job = set.first
-      if (job === undefined) break
+      const set = this.#nextSet(free, jobs.at(-1))
+      if (set === undefined) break
+      const job = set.first!
       set.skip()
       if (job.dueAt > this.#dueUpTo) refiled.push(job)
       else jobs.push(job)
     }
-    this.#firstAttempts.rewind()
-    this.#repeats.rewind()
+    for (const { firstAttempts, repeats } of free) {
+      firstAttempts.rewind()
+      repeats.rewind()
+    }
     for (const job of refiled) this.update(job)
     return jobs
   }
@@ -131,16 +171,30 @@ export class JobOrder {
     return Math.max(this.#now, this.#table.time)
   }
 
-  /** @param last The job before it in the offer. */
-  #nextSet(last: Job | undefined): SortedJobs {
-    const [first, repeat] = [this.#firstAttempts.first, this.#repeats.first]
-    if (first === undefined) return this.#repeats
-    if (repeat === undefined || byPlace(first, repeat) < 0) return this.#firstAttempts
+  #freeOf(names: Names): readonly FreeJobs[] {
+    return names === undefined ? this.#free : names.map((name) => this.#byName.get(name)!)
+  }
+
+  /**
+   * Returns the set whose first job is next.
+   *
+   * @param last The job before it in the offer.
+   */
+  #nextSet(free: readonly FreeJobs[], last: Job | undefined): SortedJobs | undefined {
+    let firstAttempts: SortedJobs | undefined
+    let repeats: SortedJobs | undefined
+    for (const each of free) {
+      firstAttempts = earlier(firstAttempts, each.firstAttempts, byPlace)
+      repeats = earlier(repeats, each.repeats, byDueTime)
+    }
+    const [first, repeat] = [firstAttempts?.first, repeats?.first]
+    if (first === undefined) return repeats
+    if (repeat === undefined || byPlace(first, repeat) < 0) return firstAttempts
     const debt = this.#debts.get(first.priority)
-    if (debt === undefined || first.priority !== repeat.priority) return this.#repeats
+    if (debt === undefined || first.priority !== repeat.priority) return repeats
     const starves = this.#now - Math.max(first.dueAt, debt.since) >= STARVING_MS
     const wasRepeat = last?.priority === first.priority ? last.history === 'repeat' : debt.wasRepeat
-    return starves && wasRepeat ? this.#firstAttempts : this.#repeats
+    return starves && wasRepeat ? firstAttempts : repeats
   }
 
   #file(job: Job, isFirstOfKey: boolean): void {
@@ -159,8 +213,24 @@ export class JobOrder {
     job.restMs = job.failures > 0 ? Math.ceil(this.rests.restMsOf(job)) : 0
     if (restEndOf(job) > now) return this.#resting
     if (!isFirstOfKey) return undefined
-    return job.history === 'repeat' ? this.#repeats : this.#firstAttempts
+    const name = job.options?.name
+    const free = (name === undefined ? name : this.#byName.get(name)) ?? this.#free[0]!
+    return job.history === 'repeat' ? free.repeats : free.firstAttempts
   }
+}
+
+/** Returns the set with the earlier first job, and never an empty one. */
+function earlier(
+  best: SortedJobs | undefined,
+  other: SortedJobs,
+  compare: (left: Job, right: Job) => number,
+): SortedJobs | undefined {
+  const { first } = other
+  return first && (best === undefined || compare(first, best.first!) < 0) ? other : best
+}
+
+function byDueTime(left: Job, right: Job): number {
+  return left.priority - right.priority || left.dueAt - right.dueAt || byPlace(left, right)
 }
 
 function restEndOf({ dueAt, restMs }: Job): number {

@@ -1,6 +1,6 @@
 /**
  * Holds the jobs of a queue with their indexes and segments, and writes and loads them as the rows
- * of a checkpoint. job-table.ts has the rules that change them.
+ * of a checkpoint. job-rules.ts has the rules that change them.
  */
 import { assert } from '../../../core/base/assert.js'
 import type { LogTable, TableSnapshot } from '../../log/log-table.js'
@@ -10,7 +10,7 @@ import { VERSION } from './commands.js'
 import { Segment, Slice, fieldsOf, jobOf } from './job.js'
 import type { Job, JobFields } from './job.js'
 
-/** The approximate bytes of a job in a checkpoint, without its id and key. */
+/** The approximate bytes of a job in a checkpoint, without its id, key and name. */
 const ROW_BYTES = 100
 
 /** The rows of a checkpoint. The segments come before the jobs that use them. */
@@ -29,6 +29,8 @@ export interface Head {
 export interface TableListener {
   /** Called after each change of a job, also if it has become the first of its key, or is gone. */
   onChange(job: Job): void
+  /** Called when the success or the failure of an attempt is stored. The job may be gone. */
+  onOutcome?(job: Job, isSuccess: boolean): void
   onUnused(segment: Segment): void
 }
 
@@ -44,6 +46,8 @@ export class JobRecords implements LogTable {
   /** These two have the oldest first. */
   readonly dead: Set<Job> = new Set()
   readonly completed: Set<Job> = new Set()
+  /** The completed jobs with `isAwaited`, the oldest first. */
+  readonly awaited: Set<Job> = new Set()
   completedBytes = 0
   readonly segments: Map<string, Segment> = new Map()
   /** The end of the pause; `Infinity` if it lasts until `resume`, and 0 without one. */
@@ -130,6 +134,12 @@ export class JobRecords implements LogTable {
     this.#link(job)
   }
 
+  protected setOptions(job: Job, options: Job['options']): void {
+    this.bytes -= rowBytesOf(job)
+    job.options = options
+    this.bytes += rowBytesOf(job)
+  }
+
   protected setSlice<Field extends 'value' | 'note'>(
     job: Job,
     field: Field,
@@ -156,6 +166,7 @@ export class JobRecords implements LogTable {
       this[job.state].add(job)
       this.endedById.append(job.id, job)
       if (job.state === 'completed') this.completedBytes += storedBytesOf(job)
+      if (job.state === 'completed' && job.isAwaited) this.awaited.add(job)
     } else {
       if (job.id !== undefined && job.run?.isCancelled !== true) this.byId.set(job.id, job)
       this.#byKey.append(job.key, job)
@@ -170,6 +181,7 @@ export class JobRecords implements LogTable {
       this[state].delete(job)
       this.endedById.remove(job.id, job)
       if (state === 'completed') this.completedBytes -= storedBytesOf(job)
+      if (job.isAwaited) this.awaited.delete(job)
       return this.listener?.onChange(job)
     }
     this.running.delete(job)
@@ -181,8 +193,8 @@ export class JobRecords implements LogTable {
   }
 }
 
-function rowBytesOf({ id, key }: Job): number {
-  return ROW_BYTES + (id?.length ?? 0) + (key?.length ?? 0)
+function rowBytesOf({ id, key, options }: Job): number {
+  return ROW_BYTES + (id?.length ?? 0) + (key?.length ?? 0) + (options?.name?.length ?? 0)
 }
 
 function textBytesOf(note: Job['note']): number {

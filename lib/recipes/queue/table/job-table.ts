@@ -1,29 +1,23 @@
-/**
- * The deterministic state machine of a queue: the rules of commands.ts. They keep ids unique, keys
- * in order, and a job with one owner. Which job to offer, and every backoff, is decided by a
- * worker.
- */
+/** The deterministic state machine of a queue: applies batches by the rules of job-rules.ts. */
 import { assert } from '../../../core/base/assert.js'
 import { advanceTime } from '../../log/log-table.js'
-import { adopt } from './adoption.js'
-import type { Adoption } from './adoption.js'
-import { checkVersion } from './commands.js'
-import type { BackOff, Command, Complete, Fail, Put, Replace, Result } from './commands.js'
-import type { StoredCommands, Take, Target, Trim } from './commands.js'
-import { JobRecords } from './job-records.js'
-import { Job, Segment, Slice } from './job.js'
-import type { Crash, Run } from './job.js'
+import { AWAITED_MS, checkVersion } from './commands.js'
+import type { Command, Result, StoredCommands, Take } from './commands.js'
+import { JobRules } from './job-rules.js'
+import { Segment } from './job.js'
 
-export class JobTable extends JobRecords {
-  /** Grows when a run is ended or cancelled by somebody else than its owner. It is not stored. */
-  interruptions = 0
-  /** These describe the batch that is being applied. */
-  #batchId = ''
-  #wall = 0
-  #segment: Segment | undefined
-  #offset = 0
+/** One batch removes at most this many results, so that no process blocks for long. */
+const EXPIRED_MAX = 5000
+
+export class JobTable extends JobRules {
   /** Stays true if a command throws, because the batch is then applied only in part. */
   #isApplying = false
+
+  /** From this time on, a batch removes a result that was stored only for waiting calls. */
+  get awaitedUntil(): number {
+    if (this.awaited.size === 0) return Infinity
+    return this.awaited.values().next().value!.dueAt + AWAITED_MS
+  }
 
   /**
    * Applies one batch, and returns the result of each command.
@@ -36,16 +30,18 @@ export class JobTable extends JobRecords {
     this.#isApplying = true
     advanceTime(this, wall)
     if (this.pausedUntil <= this.time) this.pausedUntil = 0
+    for (let count = 0; count < EXPIRED_MAX && this.awaitedUntil <= this.time; count++)
+      this.delete(this.awaited.values().next().value!)
     // An empty table has no checkpoint, so nothing that it remembers may decide a later batch.
     if (this.jobs.size === 0) this.lastNumber = 0
     const header = stored[0]
     const commands = stored.slice(1) as Command[]
     if (header !== undefined) checkVersion(header[0])
     const segment = header?.[1] ? new Segment(batchId, header[1], this.time) : undefined
-    this.#batchId = batchId
-    this.#wall = wall
-    this.#segment = segment
-    this.#offset = 0
+    this.batchId = batchId
+    this.wall = wall
+    this.batchSegment = segment
+    this.segmentOffset = 0
     if (segment !== undefined) {
       this.segments.set(batchId, segment)
       // A command may free what an earlier one has stored, and a later one may store more.
@@ -53,7 +49,7 @@ export class JobTable extends JobRecords {
     }
     const results = commands.map((command) => command[0] !== 'take' && this.#run(command))
     for (let at = 0; at < commands.length; at++)
-      if (commands[at]![0] === 'take') results[at] = this.#take(commands[at] as Take)
+      if (commands[at]![0] === 'take') results[at] = this.take(commands[at] as Take)
     if (segment !== undefined) {
       segment.usedBytes -= 1
       this.dropIfUnused(segment)
@@ -65,47 +61,29 @@ export class JobTable extends JobRecords {
   #run(command: Exclude<Command, Take>): Result {
     switch (command[0]) {
       case 'put':
-        return this.#put(command, this.#slice(command[1]))
+        return this.put(command, this.nextSlice(command[1]))
+      case 'putAll':
+        return this.putAll(command)
       case 'replace':
-        return this.#replace(command, this.#slice(command[1]))
-      case 'complete':
-        return this.#complete(command, this.#slice(command[1]) ?? command[5])
-      case 'fail':
-        return this.#fail(command, this.#slice(command[1]))
-      case 'expire':
-        return this.#expire(command[1], command[2])
-      case 'backOff':
-        return this.#judge(command, this.#slice(command[1]))
-      case 'survive':
-        return this.#survive(command[1], command[2], command[3])
-      case 'excuse':
-        for (const job of this.running)
-          if (job.run!.owner === command[1]) this.#changeRun(job, { isExcused: true })
-        return true
-      case 'bury':
-        return this.#bury(command[2], command[3], this.#slice(command[1]))
-      case 'release':
-        return this.#release(command[1], command[2], command[3])
-      case 'leave':
-        for (const { number, run } of this.running)
-          if (run!.owner === command[1]) this.#release(number, run!.id, null)
-        return true
-      case 'progress':
-        return this.#changeRun(this.#inRun(command[1], command[2]), { progress: command[3] })
+        return this.replace(command, this.nextSlice(command[1]))
+      case 'await':
+        return this.markAwaited(this.byId.get(command[1]))
+      case 'purge':
+        return this.purge(command[1])
       case 'cancel':
-        return this.#cancel(this.#target(command[1]), command[2])
+        return this.cancel(this.target(command[1]), command[2])
       case 'runNow':
-        return this.#hasten(this.#target(command[1]), Infinity, 0)
+        return this.hasten(this.target(command[1]), Infinity, 0)
       case 'hasten': {
-        const job = this.#inVersion(command[1], command[2])
-        return (job?.retryDelayMs ?? 0) > command[4] && this.#hasten(job, command[3], command[4])
+        const job = this.inVersion(command[1], command[2])
+        return (job?.retryDelayMs ?? 0) > command[4] && this.hasten(job, command[3], command[4])
       }
       case 'remove': {
-        const job = this.#inVersion(command[1], command[2])
-        return job?.state === command[3] && this.#remove(job)
+        const job = this.inVersion(command[1], command[2])
+        return job?.state === command[3] && this.remove(job)
       }
       case 'retry':
-        return this.#retry(this.#inVersion(command[1], command[2]))
+        return this.retry(this.inVersion(command[1], command[2]))
       case 'pause':
         this.pausedUntil = Math.max(this.pausedUntil, this.time + (command[1] ?? Infinity))
         return true
@@ -113,327 +91,52 @@ export class JobTable extends JobRecords {
         this.pausedUntil = 0
         return true
       case 'trim':
-        return this.#trim(command)
+        return this.trim(command)
       case 'move':
-        return this.#move(
+        return this.move(
           this.jobs.get(command[2]),
           command[3],
           command[4],
-          this.#slice(command[1]),
+          this.nextSlice(command[1]),
         )
       case 'adopt':
-        return this.#adopt(command[2])
+        return this.adoptAll(command[2])
       default:
-        throw new TypeError(`no command is named ${JSON.stringify((command as Command)[0])}`)
+        return this.#runForWorker(command)
     }
   }
 
-  /** Returns the next bytes of the batch's segment. */
-  #slice(bytes: number): Slice | undefined {
-    if (bytes === 0) return undefined
-    const start = this.#offset
-    this.#offset += bytes
-    if (!(bytes > 0 && this.#offset <= (this.#segment?.bytes ?? 0)))
-      throw new TypeError('a command has bytes that its segment lacks')
-    return new Slice(this.#segment!, start, bytes)
-  }
-
-  #inRun(number: number, run: string): Job | undefined {
-    const job = this.jobs.get(number)
-    return job?.run?.id === run ? job : undefined
-  }
-
-  #inVersion(number: number, version: string): Job | undefined {
-    const job = this.jobs.get(number)
-    return job?.version === version ? job : undefined
-  }
-
-  #target(target: Target): Job | undefined {
-    return typeof target === 'string' ? this.byId.get(target) : this.#inVersion(...target)
-  }
-
-  #put(command: Put, value: Slice | undefined): number | 'full' {
-    const [, , id, key, priority, delayMs, options, maxLength] = command
-    if (id !== null && this.byId.has(id)) return 0
-    if (maxLength && this.jobs.size - this.dead.size - this.completed.size >= maxLength)
-      return 'full'
-    const job = new Job(++this.lastNumber, id ?? undefined, key ?? undefined, priority, this.#wall)
-    job.version = this.#batchId
-    job.queuedAt = job.dueAt = this.time + delayMs
-    job.turn = job.number
-    job.value = value
-    job.options = options ?? undefined
-    this.add(job)
-    return job.number
-  }
-
-  #adopt({ jobs, pausedUntil }: Adoption): true {
-    if (pausedUntil !== undefined)
-      this.pausedUntil = Math.max(this.pausedUntil, (pausedUntil ?? Infinity) + this.shiftMs)
-    for (const one of jobs) {
-      const { id, state, valueBytes, valueSegment: name } = one
-      const isTaken = state === undefined && id !== undefined && this.byId.has(id)
-      const job = adopt(isTaken ? { ...one, id: undefined } : one, ++this.lastNumber, this)
-      if (name !== undefined) this.segments.set(name, new Segment(name, valueBytes, this.time))
-      job.version = this.#batchId
-      job.value = name
-        ? new Slice(this.segments.get(name)!, 0, valueBytes)
-        : this.#slice(valueBytes)
-      job.note = this.#slice(one.noteBytes ?? 0)
-      this.add(job)
-    }
-    return true
-  }
-
-  #replace(command: Replace, value: Slice | undefined): Result {
-    const [, bytes, id, key, priority, delayMs, mustMatchPriority, options, maxLength] = command
-    const job = this.byId.get(id)
-    if (job === undefined)
-      return this.#put(['put', bytes, id, key, priority, delayMs ?? 0, options!, maxLength!], value)
-    if ((key !== null && key !== job.key) || (mustMatchPriority && priority !== job.priority))
-      return 'conflict'
-    this.beforeChange(job)
-    this.setSlice(job, 'value', value)
-    this.setSlice(job, 'note', undefined)
-    job.version = this.#batchId
-    job.options = options ?? undefined
-    job.changedAt = this.#wall
-    job.failures = job.crashes = job.retryDelayMs = 0
-    job.crash = undefined
-    if (job.run !== undefined) job.run = { ...job.run, isReplaced: true }
-    // Only a job that awaits the delay of its `put` or `requeue` has no place yet.
-    if (job.queuedAt <= this.time)
-      job.dueAt = delayMs ? this.time + delayMs : Math.min(job.dueAt, this.time)
-    else if (delayMs !== null || job.history !== 'new') this.#moveToEnd(job, delayMs ?? 0)
-    this.changed(job)
-    return job.number
-  }
-
-  #take([, owner, count, offered]: Take): number[] {
-    const taken: number[] = []
-    if (this.pausedUntil > this.time) return taken
-    const run: Run = { id: this.#batchId, owner, startedAt: this.#wall }
-    for (let at = 0; at < offered.length; at += 2) {
-      const last = Math.min(offered[at + 1]!, this.lastNumber)
-      for (let number = offered[at]!; number <= last && taken.length < count; number++) {
-        const job = this.jobs.get(number)
-        if (job?.state !== 'waiting' || job.dueAt > this.time || job.previous !== undefined)
-          continue
-        this.beforeChange(job)
-        job.state = 'running'
-        job.run = run
-        if (job.history === 'new') job.history = 'started'
-        this.changed(job)
-        taken.push(number)
-      }
-    }
-    return taken
-  }
-
-  /**
-   * Ends the run, and returns the job if the run's outcome applies to it. The caller must then call
-   * `changed`, `end` or `delete`. A cancelled job is removed instead, and a replaced one waits.
-   */
-  #endRun(number: number, runId: string): Job | undefined {
-    const job = this.#inRun(number, runId)
-    if (job === undefined) return undefined
-    const { isCancelled, isReplaced } = job.run!
-    if (isCancelled) {
-      this.delete(job)
-      return undefined
-    }
-    this.beforeChange(job)
-    job.state = 'waiting'
-    job.run = undefined
-    if (!isReplaced) return job
-    job.dueAt = Math.max(job.dueAt, this.time)
-    job.history = 'repeat'
-    this.changed(job)
-    return undefined
-  }
-
-  #complete([, , number, run, version]: Complete, note: Job['note']): boolean {
-    const late = this.#inVersion(number, version)
-    const job = late?.state === 'waiting' ? late : this.#endRun(number, run)
-    if (job === undefined) return false
-    if (note === undefined) this.delete(job)
-    else {
-      this.#record(job, note)
-      this.end(job, 'completed')
-    }
-    return true
-  }
-
-  #fail([, , number, run, backoffMs, retryDelayMs]: Fail, note: Slice | undefined): boolean {
-    const job = this.#endRun(number, run)
-    if (job === undefined) return false
-    this.#record(job, note)
-    job.failures += 1
-    this.#backOff(job, backoffMs, retryDelayMs)
-    return true
-  }
-
-  /** The version stays, so that a process that was only blocked can still complete the job. */
-  #expire(number: number, runId: string): boolean {
-    const run = this.#inRun(number, runId)?.run
-    if (run === undefined) return false
-    this.interruptions += 1
-    const job = this.#endRun(number, runId)
-    if (job === undefined) return false
-    const survivals = (job.crash?.survivals ?? 0) + Number(run.hasSurvived === true)
-    job.crashes += 1
-    job.crash = { startedAt: run.startedAt, survivals, stage: 'new' }
-    this.#backOff(job, 0, 0)
-    return true
-  }
-
-  #judge([, , number, run, backoffMs, isOpen]: BackOff, note: Slice | undefined): boolean {
-    const job = this.#endRun(number, run)
-    if (job === undefined) return false
-    this.setSlice(job, 'note', note)
-    this.#changeCrash(job, { stage: isOpen ? 'open' : 'closed' })
-    this.#backOff(job, backoffMs, 0)
-    return true
-  }
-
-  #survive(number: number, run: string, version: string): boolean {
-    if (this.#changeRun(this.#inRun(number, run), { hasSurvived: true })) return true
-    const job = this.#inVersion(number, version)
-    if (job?.crash === undefined || job.crash.survivals === job.crashes) return false
-    this.#changeCrash(job, { survivals: job.crash.survivals + 1 })
-    return true
-  }
-
-  #changeCrash(job: Job, change: Partial<Crash>): void {
-    this.beforeChange(job)
-    job.crash &&= { ...job.crash, ...change }
-  }
-
-  #bury(number: number, run: string, note: Slice | undefined): boolean {
-    const job = this.#endRun(number, run)
-    if (job === undefined) return false
-    this.#record(job, note)
-    job.failures += 1
-    this.end(job, 'dead')
-    return true
-  }
-
-  #release(number: number, run: string, delayMs: number | null): boolean {
-    const job = this.#endRun(number, run)
-    if (job === undefined) return false
-    if (delayMs !== null) this.#moveToEnd(job, delayMs)
-    this.changed(job)
-    return true
-  }
-
-  #record(job: Job, note: Job['note']): void {
-    this.beforeChange(job)
-    this.setSlice(job, 'note', note)
-    job.version = this.#batchId
-    job.changedAt = this.#wall
-  }
-
-  #backOff(job: Job, backoffMs: number, retryDelayMs: number): void {
-    job.dueAt = this.time + backoffMs
-    job.retryDelayMs = retryDelayMs
-    job.history = 'repeat'
-    this.changed(job)
-  }
-
-  #moveToEnd(job: Job, delayMs: number): void {
-    job.queuedAt = job.dueAt = this.time + delayMs
-    job.turn = ++this.lastNumber
-    job.retryDelayMs = 0
-    if (job.history === 'repeat') job.history = 'started'
-  }
-
-  /** A job that has awaited a delay goes to the end, and one that has awaited a retry stays. */
-  #endDelay(job: Job, dueAt: number): void {
-    if (job.queuedAt > this.time) this.#moveToEnd(job, 0)
-    else job.dueAt = Math.min(job.dueAt, dueAt)
-  }
-
-  #hasten(job: Job | undefined, byMs: number, retryDelayMs: number): boolean {
-    if (job?.state !== 'waiting' || job.dueAt <= this.time) return false
-    this.#changeCrash(job, { stage: 'closed' })
-    this.#endDelay(job, Math.max(job.dueAt - byMs, this.time))
-    job.retryDelayMs = retryDelayMs
-    this.changed(job)
-    return true
-  }
-
-  #changeRun(job: Job | undefined, change: Partial<Run>): boolean {
-    if (job?.run === undefined) return false
-    this.beforeChange(job)
-    job.run = { ...job.run, ...change }
-    this.changed(job)
-    return true
-  }
-
-  #cancel(job: Job | undefined, evenIfRunning: boolean): boolean {
-    if (job?.state === 'waiting') return this.#remove(job)
-    if (job?.run === undefined || job.run.isCancelled || !evenIfRunning) return false
-    this.interruptions += 1
-    this.byId.delete(job.id!)
-    this.#removeResultsOf(job)
-    return this.#changeRun(job, { isCancelled: true })
-  }
-
-  #remove(job: Job): true {
-    if (job.state === 'waiting') this.#removeResultsOf(job)
-    this.delete(job)
-    return true
-  }
-
-  /** Otherwise the id of a removed job would give the result of an earlier one. */
-  #removeResultsOf({ id }: Job): void {
-    for (let job = id === undefined ? id : this.endedById.lastOf(id); job !== undefined;) {
-      const { previous } = job
-      if (job.state === 'completed') this.delete(job)
-      job = previous
+  /** Applies the commands that belong to an attempt or to its owner. */
+  #runForWorker(command: Command): Result {
+    switch (command[0]) {
+      case 'complete':
+        return this.complete(command, this.nextSlice(command[1]) ?? command[5] ?? undefined)
+      case 'fail':
+        return this.fail(command, this.nextSlice(command[1]))
+      case 'expire':
+        return this.expire(command[1], command[2])
+      case 'backOff':
+        return this.judge(command, this.nextSlice(command[1]))
+      case 'survive':
+        return this.survive(command[1], command[2], command[3])
+      case 'excuse':
+        for (const job of this.running)
+          if (job.run!.owner === command[1]) this.changeRun(job, { isExcused: true })
+        return true
+      case 'bury':
+        return this.bury(command[2], command[3], this.nextSlice(command[1]))
+      case 'release':
+        return this.release(command[1], command[2], command[3])
+      case 'leave':
+        for (const { number, run } of this.running)
+          if (run!.owner === command[1]) this.release(number, run!.id, null)
+        return true
+      case 'progress':
+        return this.changeRun(this.inRun(command[1], command[2]), { progress: command[3] })
+      case 'update':
+        return this.update(this.inRun(command[2], command[3]), this.nextSlice(command[1]))
+      default:
+        throw new TypeError(`no command is named ${JSON.stringify(command[0])}`)
     }
   }
-
-  #retry(job: Job | undefined): Result {
-    if (job?.state !== 'dead') return false
-    const { id = null, key = null, priority, options, value } = job
-    if (this.#put(['put', 0, id, key, priority, 0, options!], value) === 0) return 'conflict'
-    this.delete(job)
-    return true
-  }
-
-  #trim(trim: Trim): number {
-    const [, state, limit] = trim
-    let count = 0
-    for (const job of this[state]) {
-      if (count === limit || !isExcess(this, job, trim, this.time)) break
-      this.delete(job)
-      count += 1
-    }
-    return count
-  }
-
-  #move(job: Job | undefined, segment: string, start: number, slice: Slice | undefined): boolean {
-    for (const field of ['value', 'note'] as const) {
-      const old = job?.[field]
-      if (!(old instanceof Slice) || old.segment.name !== segment) continue
-      if (old.start !== start || old.bytes !== slice?.bytes) continue
-      this.beforeChange(job!)
-      this.setSlice(job!, field, slice)
-      return true
-    }
-    return false
-  }
-}
-
-/** True if the command removes that job, which must be the oldest in its state. */
-export function isExcess(table: JobRecords, oldest: Job, trim: Trim, time: number): boolean {
-  const [, state, , ageMsMin, ageMsMax, countMax, bytesMax] = trim
-  const ageMs = time - oldest.dueAt
-  if (ageMs < ageMsMin) return false
-  return (
-    ageMs > (ageMsMax ?? Infinity) ||
-    table[state].size > (countMax ?? Infinity) ||
-    table.completedBytes > (bytesMax ?? Infinity)
-  )
 }

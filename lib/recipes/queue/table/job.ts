@@ -32,10 +32,12 @@ export class Slice {
   }
 }
 
-/** What only workers read of the options of `put`. */
+/** The options of `put` that no stored rule depends on. */
 export interface JobOptions {
+  readonly name?: string | undefined
   readonly attempts?: number | undefined
   readonly retryDelay?: number | undefined
+  readonly maxRetryDelay?: number | undefined
   readonly carrier?: Carrier | undefined
 }
 
@@ -78,6 +80,7 @@ class Extras {
   crashes = 0
   crash: Crash | undefined
   retryDelayMs = 0
+  isAwaited = false
   previous: Job | undefined
   next: Job | undefined
   restMs = 0
@@ -199,6 +202,15 @@ export class Job {
     if (value !== this.#extras.retryDelayMs) (this.#extras = own(this.#extras)).retryDelayMs = value
   }
 
+  /** True if a call has waited for the result. A completed job is then kept only for such calls. */
+  get isAwaited(): boolean {
+    return this.#extras.isAwaited
+  }
+
+  set isAwaited(value: boolean) {
+    if (value !== this.#extras.isAwaited) (this.#extras = own(this.#extras)).isAwaited = value
+  }
+
   /** The neighbours among the jobs of its key or, once it has ended, among those of its id. */
   get previous(): Job | undefined {
     return this.#extras.previous
@@ -247,6 +259,7 @@ const RARE_FIELDS = [
   'changedAt',
   'retryDelayMs',
   'history',
+  'isAwaited',
 ] as const
 
 type RareFields = Partial<Pick<Job, (typeof RARE_FIELDS)[number]>>
@@ -285,7 +298,7 @@ export function fieldsOf(job: Job): JobFields {
     typeof job.note === 'string' ? job.note : sliceFieldsOf(job.note),
   ]
   // Only these can differ from their defaults before a job's first start.
-  if (job.history === 'new' && job.options === undefined && job.changedAt === 0) return fields
+  if (job.history === 'new' && !job.options && job.changedAt === 0 && !job.isAwaited) return fields
   const rare: Record<string, unknown> = {}
   for (const name of RARE_FIELDS) if (job[name] !== DEFAULTS[name]) rare[name] = job[name]
   return [...fields, rare] as unknown as JobFields

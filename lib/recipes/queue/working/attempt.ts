@@ -13,6 +13,7 @@ import { keepMsOf } from '../../common/ownership.js'
 import { logJob } from '../stored/debug-log.js'
 import type { JobWrite } from '../stored/job-writes.js'
 import type { OpenQueue } from '../stored/open-queue.js'
+import { checkFits } from '../stored/put-command.js'
 import type { Command } from '../table/commands.js'
 import type { Job, JobOptions, Run } from '../table/job.js'
 import { Suspects } from './suspects.js'
@@ -33,6 +34,16 @@ export interface Holder {
   onOver(attempt: Attempt): void
 }
 
+/** The note of a success. A function is called only if a call waits for the result. */
+export type SuccessNote = string | (() => string) | undefined
+
+/** A write that ends an attempt. */
+export type Ending = readonly [
+  command: Command,
+  note?: string | undefined,
+  withNote?: JobWrite['withNote'],
+]
+
 export class Attempt {
   readonly holder: Holder
   /** The record may change, or be replaced by a reload, so the following fields are copies. */
@@ -44,7 +55,7 @@ export class Attempt {
   /** The zxid of the batch that has taken the job. */
   readonly token: number
   /** The caller must not change it. */
-  readonly value: Buffer
+  value: Buffer
   /** The newest encoded value of `item.progress`. */
   progress: string | undefined
   /** Why the work should stop, although the job is still held. */
@@ -177,20 +188,22 @@ export class Attempt {
    *
    * @throws ZooKeeperError if the attempt is not held.
    */
-  end(command: Command, note?: string): JobWrite {
+  end(...[command, note, withNote]: Ending): JobWrite {
     if (!this.isHeld) throw this.#lossReason ?? lossOf(this.path, true)
     this.#state = 'ended'
     const write = this.holder.queue.writes.submit(command, note)
+    write.withNote = withNote
     write.result.then(this.#finish, this.#finish)
     this.holder.onEnding(this, command)
     return write
   }
 
   /** Ends the attempt with a success, which clears the job of the suspicion of crashes. */
-  succeed(note: string | undefined): JobWrite {
+  succeed(note: SuccessNote): JobWrite {
     const { job, holder } = this
-    const write = this.end(this.completion(note), note)
-    this.hasResult = note !== undefined
+    const ending = this.completion(note)
+    const write = this.end(...ending)
+    this.hasResult = ending.length > 1
     if (job.crashes > 0)
       write.result.then((isDone) => {
         if (isDone === true) new Suspects(holder.queue.session, holder.queue.path).clear(job)
@@ -198,8 +211,28 @@ export class Attempt {
     return write
   }
 
-  completion(note: string | undefined): Command {
-    return ['complete', bytesOf(note), this.job.number, this.run.id, this.version]
+  completion(note: SuccessNote): Ending {
+    const { job, run, version } = this
+    if (typeof note === 'string')
+      return [['complete', bytesOf(note), job.number, run.id, version], note]
+    if (note === undefined || job.id === undefined)
+      return [['complete', 0, job.number, run.id, version]]
+    const withNote = (): [Command, string] => {
+      const text = note()
+      return [['complete', bytesOf(text), job.number, run.id, version, null, true], text]
+    }
+    if (job.isAwaited) return withNote()
+    return [['complete', 0, job.number, run.id, version, null, true], undefined, withNote]
+  }
+
+  /** @throws ZooKeeperError if the attempt is not held, or the value does not fit. */
+  async update(value: Buffer): Promise<void> {
+    if (!this.isHeld) throw this.#lossReason ?? lossOf(this.path, true)
+    const { session, path, writes } = this.holder.queue
+    const command: Command = ['update', value.length, this.job.number, this.run.id]
+    checkFits(session, path, command)
+    if ((await writes.submit(command, value).result) === false) throw lossOf(this.path, true)
+    this.value = value
   }
 
   /** Has no effect if the attempt is not held. */

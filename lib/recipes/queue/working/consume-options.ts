@@ -72,6 +72,7 @@ export const CONSUME_OPTIONS: OptionSet<ConsumeOptions> = {
   signal: true,
   attempts: true,
   retryDelay: true,
+  maxRetryDelay: true,
   deaths: true,
   concurrency: true,
   timeout: true,

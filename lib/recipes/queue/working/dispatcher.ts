@@ -1,6 +1,7 @@
 /**
- * Takes the jobs of one queue for all workers of one session. Whenever they have capacity, it adds
- * one `take` to the next batch, which also has the results of the jobs that have just ended.
+ * Takes the jobs of one queue for all workers of one session that know the same names. Whenever
+ * they have capacity, it adds one `take` to the next batch, which also has the results of the jobs
+ * that have just ended.
  *
  * A write that ends a run may fail. So once a second, the dispatcher releases the runs of its owner
  * that it does not hold, and counts the crashes of owners that are gone (owners.ts).
@@ -12,7 +13,6 @@ import { handled } from '../../../app/api/deferred.js'
 import { isOneOf } from '../../../app/api/ignored-errors.js'
 import { refusalError } from '../../../app/api/refusal.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
-import type { TimerHandle } from '../../../app/session/lifecycle/port.js'
 import { supervision } from '../../../app/session/lifecycle/supervision.js'
 import { Users, perPath } from '../../common/per-path.js'
 import { onAliveChange } from '../../common/session-lifecycle.js'
@@ -22,11 +22,13 @@ import type { JobWrite } from '../stored/job-writes.js'
 import { failureNote } from '../stored/notes.js'
 import type { OpenQueue, QueueListener } from '../stored/open-queue.js'
 import type { Command } from '../table/commands.js'
+import type { Names } from '../table/job-order.js'
 import type { JobTable } from '../table/job-table.js'
 import type { Job } from '../table/job.js'
 import { Attempt, bytesOf } from './attempt.js'
 import type { Holder } from './attempt.js'
 import { Contention } from './contention.js'
+import { LeaderTimer } from './leader-timer.js'
 import { Spares, takeOf } from './offers.js'
 import type { Offer } from './offers.js'
 import { OrphanSweep, createOwner, deleteOwner, forgetOwner, isGone } from './owners.js'
@@ -39,10 +41,6 @@ const REVIEW_MS = 500
 const LINGER_MS = 5000
 /** An owner that has taken no job for this long is deleted, so that an empty queue can go. */
 const IDLE_MS = 60_000
-/** While a job is delayed, the leader's clock is read this often, because it may be adjusted. */
-const CLOCK_MS = 30_000
-/** The timer is set again if a reading of that clock shows that it would be this late. */
-const LATE_MS_MAX = 10
 /** The pause after a `take` was refused for lack of space. */
 const FULL_MS = 500
 const REFUSALS_MAX = 20
@@ -65,6 +63,7 @@ export class Dispatcher implements Holder, QueueListener {
   readonly onChange: ((job: Job) => void) | undefined
   readonly #waitLog: WaitLog | undefined
   readonly #isConsumer: boolean
+  readonly #names: Names
   readonly #sweep: OrphanSweep
   readonly #users: Users
   readonly #receivers = new Set<Receiver>()
@@ -84,12 +83,7 @@ export class Dispatcher implements Holder, QueueListener {
   readonly #spares = new Spares()
   #refusals = 0
   #yields = 0
-  #timer: TimerHandle
-  #timerAt = Infinity
-  /** `copy.aheadMs` when the timer was set. */
-  #aheadMs = 0
-  /** False until a write has shown the leader's clock. */
-  #hasReadClock = false
+  readonly #timer: LeaderTimer
   #restsUntil = -Infinity
   #reviewedAt = -Infinity
   #tookAt = -Infinity
@@ -100,11 +94,15 @@ export class Dispatcher implements Holder, QueueListener {
     session: Coordinator,
     queue: OpenQueue,
     isConsumer: boolean,
+    names: Names,
     forget: () => void,
   ) {
     this.session = session
     this.queue = queue
     this.#isConsumer = isConsumer
+    this.#names = names
+    this.#timer = new LeaderTimer(session, queue, () => this.request())
+    queue.copy.order.addNames(names ?? [])
     this.#sweep = new OrphanSweep(session, queue, isConsumer, () => this.request())
     this.#waitLog = isConsumer && log.isEnabled ? new WaitLog(queue) : undefined
     this.onChange = this.#waitLog?.onChange
@@ -112,7 +110,7 @@ export class Dispatcher implements Holder, QueueListener {
     const stops = [forget, queue.listen(this), onAliveChange(session, this.#onAliveChange)]
     this.#users = new Users(session, () => {
       for (const stop of stops) stop()
-      this.#setTimer(Infinity)
+      this.#timer.set(Infinity)
       if (this.#owner === undefined || session.endReason !== undefined) return
       // A drain would wait for this write, also without a leader.
       if (
@@ -129,11 +127,16 @@ export class Dispatcher implements Holder, QueueListener {
    * @param session The present session of the queue's own.
    * @param isConsumer False for `take` and `takeLocked`, whose crashes do not count.
    */
-  static of(session: Coordinator, queue: OpenQueue, isConsumer: boolean): Dispatcher {
+  static of(
+    session: Coordinator,
+    queue: OpenQueue,
+    isConsumer: boolean,
+    names?: Names,
+  ): Dispatcher {
     return perPath(session, Dispatcher, 'namespace').ensure(
       queue.path,
-      (forget) => withoutContext(() => new Dispatcher(session, queue, isConsumer, forget)),
-      String(isConsumer),
+      (forget) => withoutContext(() => new Dispatcher(session, queue, isConsumer, names, forget)),
+      JSON.stringify([isConsumer, names?.toSorted()]),
     )
   }
 
@@ -169,7 +172,8 @@ export class Dispatcher implements Holder, QueueListener {
         const now = this.queue.copy.now()
         const { order } = this.queue.copy
         const hasMore = !order.advance(now)
-        const mayHaveFree = order.firstPriority < Infinity || this.#ending.some(({ next }) => next)
+        const mayHaveFree =
+          order.firstPriority(this.#names) < Infinity || this.#ending.some(({ next }) => next)
         if (!mayHaveFree) this.#contention?.onNoFreeJob()
         const restMs = Math.max(
           table.pausedUntil - now,
@@ -180,7 +184,7 @@ export class Dispatcher implements Holder, QueueListener {
         else if (mayHaveFree && !hasMore) withoutContext(() => void this.#take())
         else nextAt = hasMore ? now : order.nextAt
       })
-    this.#setTimer(nextAt)
+    this.#timer.set(nextAt)
     this.isWaiting = wants && !this.#isTaking
     this.queue.updateUrgency()
     if (!this.#isTaking) this.#waitLog?.flush()
@@ -226,28 +230,6 @@ export class Dispatcher implements Holder, QueueListener {
       receiver.onError(this.session.endReason ?? error)
   }
 
-  #setTimer(at: number): void {
-    const { copy, writes } = this.queue
-    if (!this.#hasReadClock && at < Infinity && !writes.isBusy) {
-      this.#hasReadClock = true
-      withoutContext(() => writes.publishLeaderTime())
-    }
-    if (at === this.#timerAt && copy.aheadMs - this.#aheadMs < LATE_MS_MAX) return
-    const { clock } = this.session
-    if (this.#timer !== undefined) clock.clearTimer(this.#timer)
-    this.#timer = undefined
-    this.#timerAt = at
-    this.#aheadMs = copy.aheadMs
-    if (at === Infinity) return
-    const waitMs = Math.max(Math.ceil(at - copy.now()), 0)
-    const fire = (): void => {
-      this.#setTimer(Infinity)
-      if (waitMs > CLOCK_MS) writes.publishLeaderTime()
-      this.request()
-    }
-    this.#timer = withoutContext(() => clock.setTimer(Math.min(waitMs, CLOCK_MS), fire))
-  }
-
   /** Never rejects. */
   async #take(): Promise<void> {
     const { session, queue } = this
@@ -268,7 +250,7 @@ export class Dispatcher implements Holder, QueueListener {
       const numbers = await write.result
       this.#refusals = 0
       if (offer !== undefined && Array.isArray(numbers)) {
-        this.#hasReadClock = true
+        this.#timer.hasReadClock = true
         this.#contention?.onTake(numbers.length > 0, begunAt)
         this.#spares.adapt(offer, numbers)
         await this.#start(numbers, write.batchId, write.zxid)
@@ -299,8 +281,8 @@ export class Dispatcher implements Holder, QueueListener {
     const { copy } = this.queue
     const [wanted, ending] = [this.#wanted, this.#ending.splice(0)]
     if (wanted === 0 || this.#owner === undefined || !this.session.alive) return undefined
-    copy.order.advance(copy.now())
-    const jobs = copy.order.first(wanted + this.#spares.countFor(wanted), ending)
+    if (!copy.order.advance(copy.now())) return undefined
+    const jobs = copy.order.first(wanted + this.#spares.countFor(wanted), ending, this.#names)
     return jobs.length === 0 ? undefined : { wanted: Math.min(wanted, jobs.length), jobs }
   }
 
@@ -313,7 +295,8 @@ export class Dispatcher implements Holder, QueueListener {
     }
     const taken = numbers.map(inRun).filter((job) => job !== undefined)
     // Only the result of the batch has shown this process all jobs that were put before it.
-    const firstPriority = this.#yields < YIELDS_MAX ? queue.copy.order.firstPriority : Infinity
+    const firstPriority =
+      this.#yields < YIELDS_MAX ? queue.copy.order.firstPriority(this.#names) : Infinity
     const jobs = taken.filter(({ priority }) => priority <= firstPriority)
     for (const { priority, number } of taken)
       if (priority > firstPriority) this.#release(number, runId)
@@ -330,7 +313,9 @@ export class Dispatcher implements Holder, QueueListener {
       const { owner, isReplaced, isCancelled } = job.run!
       const isOwned = owner === this.#owner && session.alive
       const isPaused = queue.copy.table.pausedUntil > queue.copy.table.time
-      if (!receiver || !value || isReplaced || isCancelled || isPaused || !isOwned)
+      // A replacement can change the name after the offer.
+      const isKnown = this.#names?.some((name) => name === job.options?.name) ?? true
+      if (!receiver || !value || isReplaced || isCancelled || isPaused || !isOwned || !isKnown)
         this.#release(number, runId)
       else receiver.onTaken(this.#begin(job, token, value))
     }
@@ -450,7 +435,7 @@ export class Dispatcher implements Holder, QueueListener {
     for (const attempt of this.#attempts.keys()) {
       if (!attempt.hasResult) continue
       attempt.hasResult = false
-      void handled(writes.sendWith(useReserve(log), attempt.completion(undefined)))
+      void handled(writes.sendWith(useReserve(log), attempt.completion(undefined)[0]))
     }
     if (this.#owner !== undefined && supervision()?.blamesJobs !== true) {
       if (this.#isConsumer && (this.#isTaking || this.#attempts.size > 0)) this.#tell('excuse')

@@ -7,8 +7,7 @@ import { isLostWithSession } from '../../common/session-lifecycle.js'
 import { withTimeout } from '../../common/timeouts.js'
 import type { JobWrite } from '../stored/job-writes.js'
 import { OpenQueue } from '../stored/open-queue.js'
-import type { Command } from '../table/commands.js'
-import type { Attempt } from './attempt.js'
+import type { Attempt, Ending } from './attempt.js'
 import { Suspects } from './suspects.js'
 
 /** The running attempts of this thread whose jobs have crashed before. */
@@ -45,12 +44,12 @@ export function maySucceedLate(attempt: Attempt): boolean {
  */
 export async function writeLate(
   { job, path: name, holder }: Attempt,
-  command: Command,
-  note?: string,
+  ...[command, note, withNote]: Ending
 ): Promise<JobWrite> {
   const { session, path } = holder.queue
   const writeIn = async (one: Coordinator): Promise<JobWrite> => {
     const write = OpenQueue.of(one, path).writes.submit(command, note)
+    write.withNote = withNote
     if ((await write.result) === true && command[0] === 'complete')
       new Suspects(one, path).clear(job)
     return write

@@ -6,16 +6,20 @@ import { payloadBytesOf } from '../../common/multis.js'
 import { checkRequeue } from '../options/requeue-options.js'
 import type { RequeueOptions } from '../options/requeue-options.js'
 import { failureNote } from '../stored/notes.js'
+import type { Names } from '../table/job-order.js'
 import type { Attempt } from './attempt.js'
 import { argumentError } from '../../../app/api/arguments.js'
 import { encodeValue } from '../../../app/api/value-text.js'
 
 const PROGRESS_BYTES_MAX = 4096
 
-/** Learns how the attempts of a worker end, once that is stored. Its methods must not throw. */
+/** What `open` adds to a worker. It learns of each stored outcome. Its methods must not throw. */
 export interface AttemptListener {
   /** A job may await the shutdown of this object (app/session/lifecycle/program-calls.ts). */
   readonly owner: object
+  /** The names of the jobs that the worker takes; `undefined` for all jobs. */
+  readonly names: Names
+  createItem(attempt: Attempt, attemptsMax: number): QueueItem<Coordinator>
   onCompleted(item: QueueItem<Coordinator>): void
   onFailed(item: QueueItem<Coordinator>, error: unknown, isDead: boolean): void
 }
@@ -54,6 +58,11 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
   /** A name for messages: the queue's path and the job's number. There is no such znode. */
   get path(): string {
     return this.#attempt.path
+  }
+
+  /** The `name` option of `put`, if there was one. */
+  get name(): string | undefined {
+    return this.#attempt.options?.name
   }
 
   /** The `id` option of `put`, if there was one. */
@@ -158,7 +167,8 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
   async done(): Promise<void> {
     const attempt = this.#attempt
     if (this.#hasTimedOut) throw attempt.interruption
-    const isRemoved = await attempt.succeed(undefined).result
+    const { startedAt } = attempt.run
+    const isRemoved = await attempt.succeed(() => JSON.stringify({ startedAt })).result
     if (isRemoved === true) this.#listener?.onCompleted(this)
   }
 
@@ -196,6 +206,19 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
   /** Calls {@link QueueItem.requeue}, for `await using`. Has no effect after `done` or `bury`. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.requeue()
+  }
+
+  /** Stores the text that `encode` returns, for later attempts. @internal */
+  protected storeValue(encode: () => string): Promise<void> {
+    const attempt = this.#attempt
+    const storing = async (): Promise<void> => {
+      if (this.#hasTimedOut) throw attempt.interruption
+      await attempt.update(Buffer.from(encode()))
+    }
+    return storing().catch((error: unknown) => {
+      attempt.mayKnow = true
+      throw error
+    })
   }
 
   get #hasTimedOut(): boolean {

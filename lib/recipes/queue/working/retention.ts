@@ -6,7 +6,7 @@ import type { KeepDead } from '../options/keep-options.js'
 import type { OpenQueue } from '../stored/open-queue.js'
 import { COMPLETED_MS_MIN, TRIM_LIMIT } from '../stored/result-eviction.js'
 import type { Trim } from '../table/commands.js'
-import { isExcess } from '../table/job-table.js'
+import { isExcess } from '../table/job-rules.js'
 
 /** The intervals while the log has batches, and while the queue is idle. */
 const CHECK_MS = 250

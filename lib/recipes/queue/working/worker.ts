@@ -17,7 +17,7 @@ import { log, logJob, logQueue } from '../stored/debug-log.js'
 import type { JobWrite } from '../stored/job-writes.js'
 import { failureNote, resultNote } from '../stored/notes.js'
 import { OpenQueue } from '../stored/open-queue.js'
-import type { Attempt } from './attempt.js'
+import type { Attempt, SuccessNote } from './attempt.js'
 import { judge, needsVerdict } from './crashes.js'
 import { Dispatcher } from './dispatcher.js'
 import type { Receiver } from './dispatcher.js'
@@ -37,7 +37,8 @@ const SUCCESSES_MAX = 1000
 const RIVALS_MS = 1000
 
 type Item = QueueItem<Coordinator>
-type ResultNote = ReturnType<typeof resultNote>
+/** A result that is kept, or the function that encodes one for the calls that wait. */
+type Success = ReturnType<typeof resultNote> | (() => string)
 
 /** The checked arguments of `consume`. */
 export interface WorkPlan extends JobFunction {
@@ -62,7 +63,7 @@ export class Worker implements Receiver {
   #tasks = 0
   #onIdle: (() => void) | undefined
   /** Jobs that have succeeded here after they were lost, and that another process had by then. */
-  readonly #successes = new Map<string, ResultNote | undefined>()
+  readonly #successes = new Map<string, Success>()
   /** Those of the program, which stop this worker for good. */
   #signals: readonly AbortSignal[] = []
   #running = 0
@@ -107,9 +108,9 @@ export class Worker implements Receiver {
     showsPresence: boolean,
   ): Promise<never> {
     for (const signal of signals) throwIfAborted(signal)
-    const { rate, rules, keepDead, keepCompleted } = this.#plan
+    const { rate, rules, keepDead, keepCompleted, listener } = this.#plan
     const queue = OpenQueue.of(this.#session, this.#path)
-    const dispatcher = (this.#dispatcher = Dispatcher.of(session, queue, true))
+    const dispatcher = (this.#dispatcher = Dispatcher.of(session, queue, true, listener?.names))
     this.#signals = signals
     const ending = (this.#ending = new AbortController())
     const end = (error: unknown): void => ending.abort(error)
@@ -132,7 +133,9 @@ export class Worker implements Receiver {
     if (keepCompleted)
       keepTrimming(session, queue, 'completed', keepCompleted, ending.signal).catch(end)
     if (rules.customDelay === undefined)
-      hastenRetries(queue, rules.delayMs).catch(ignoring('shorten the backoffs of jobs'))
+      hastenRetries(queue, rules.delayMs, listener?.names).catch(
+        ignoring('shorten the backoffs of jobs'),
+      )
     try {
       return await abortable(new Promise<never>(() => undefined), ending.signal)
     } finally {
@@ -173,18 +176,15 @@ export class Worker implements Receiver {
    */
   async #work(attempt: Attempt): Promise<void> {
     const { rules, listener } = this.#plan
-    const item = new QueueItem<Coordinator>(
-      attempt,
-      attempt.options?.attempts ?? rules.attempts,
-      listener,
-    )
+    const attemptsMax = attempt.options?.attempts ?? rules.attempts
+    const item = listener?.createItem(attempt, attemptsMax) ?? new QueueItem(attempt, attemptsMax)
     const ending = this.#ending
     let storing: Promise<unknown> | undefined
     try {
       try {
         const success = this.#successes.size > 0 ? successKeyOf(attempt) : ''
         if (this.#successes.has(success)) {
-          storing = this.#complete(attempt, item, this.#successes.get(success))
+          storing = this.#complete(attempt, item, this.#successes.get(success)!)
           this.#successes.delete(success)
         } else if (needsVerdict(attempt, this.#deaths)) await this.#judge(attempt, item)
         else if (this.#throttle && !(await this.#awaitPermit(attempt, this.#throttle)))
@@ -258,8 +258,13 @@ export class Worker implements Receiver {
     const { progress, run, holder } = attempt
     if (log.isEnabled) logJob(holder.queue, attempt.job, 'has finished attempt %d', item.attempt)
     const fields = { progress, startedAt: run.startedAt }
-    const note =
-      this.#plan.keepCompleted && resultNote(result, fields, payloadBytesOf(holder.session))
+    const encode = () =>
+      resultNote(
+        item.returned ? item.returned.result : result,
+        fields,
+        payloadBytesOf(holder.session),
+      )
+    const note = this.#plan.keepCompleted ? encode() : () => encode().text
     const storing = attempt.isHeld
       ? this.#complete(attempt, item, note)
       : this.#completeLate(attempt, item, note)
@@ -267,18 +272,18 @@ export class Worker implements Receiver {
     return { storing }
   }
 
-  #complete(attempt: Attempt, item: Item, note: ResultNote | undefined): Promise<boolean> {
-    return this.#report(attempt.succeed(note?.text), item, note)
+  #complete(attempt: Attempt, item: Item, note: Success): Promise<boolean> {
+    return this.#report(attempt.succeed(textOf(note)), item, note)
   }
 
-  async #completeLate(attempt: Attempt, item: Item, note: ResultNote | undefined): Promise<void> {
+  async #completeLate(attempt: Attempt, item: Item, note: Success): Promise<void> {
     if (!attempt.isLost) return
     if (!isLostUnnoticed(attempt)) return this.#noteSurvival(attempt)
     const key = successKeyOf(attempt)
     this.#successes.set(key, note)
     if (this.#successes.size > SUCCESSES_MAX)
       this.#successes.delete(this.#successes.keys().next().value!)
-    const writing = writeLate(attempt, attempt.completion(note?.text), note?.text)
+    const writing = writeLate(attempt, ...attempt.completion(textOf(note)))
     const reporting = writing.then((write) => this.#report(write, item, note))
     await this.#awaitLate(reporting.then((isDone) => isDone && this.#successes.delete(key)))
   }
@@ -302,9 +307,10 @@ export class Worker implements Receiver {
     )
   }
 
-  async #report(write: JobWrite, item: Item, note: ResultNote | undefined): Promise<boolean> {
+  async #report(write: JobWrite, item: Item, note: Success): Promise<boolean> {
     if ((await write.result) !== true) return false
-    const reason = write.omittedFor ? `the write was refused with ${write.omittedFor}` : note?.error
+    const error = typeof note === 'function' ? undefined : note.error
+    const reason = write.omittedFor ? `the write was refused with ${write.omittedFor}` : error
     if (reason !== undefined) {
       logQueue(this.#session, this.#path, 'the result of %s was not stored', item.path)
       const message = `the job is completed, but its result was not stored: ${reason}`
@@ -341,6 +347,10 @@ export class Worker implements Receiver {
     await attempt.end(failure, note).result
     return listener?.onFailed(item, error, false)
   }
+}
+
+function textOf(success: Success): SuccessNote {
+  return typeof success === 'function' ? success : success.text
 }
 
 /** A job that was replaced, or has failed elsewhere, must run again. */
