@@ -81,7 +81,7 @@ async function summary(resource: Resource): Promise<QueueCounts & OutputRecord> 
 }
 
 function countCompleted({ session, path }: Resource): Promise<number> {
-  return OpenQueue.of(session, path).read((table) => table.completed.size)
+  return OpenQueue.of(session, path).read((table) => table.completed.size - table.awaited.size)
 }
 
 async function show(resource: Resource): Promise<void> {

@@ -7,6 +7,7 @@ import type { CompletedItem, ListedItem, QueueCounts, QueueState } from './liste
 import { parseNote } from './stored/notes.js'
 import type { Note } from './stored/notes.js'
 import type { Contents, OpenQueue } from './stored/open-queue.js'
+import { isHidden } from './table/job-records.js'
 import type { JobTable } from './table/job-table.js'
 import type { Job } from './table/job.js'
 import { labelOf, progressOf } from './working/attempt.js'
@@ -58,18 +59,20 @@ export async function countsOf(queue: OpenQueue, table: JobTable): Promise<Queue
   }
 }
 
-/** @returns `undefined` for a cancelled job. */
+/** @returns `undefined` for a cancelled or hidden job. */
 export function stateOf(
-  { state, run, dueAt }: Job,
+  job: Job,
   now: number,
   isOwnerGone: (owner: string) => boolean,
 ): ListedState | undefined {
+  const { state, run, dueAt } = job
+  if (isHidden(job)) return undefined
   if (run === undefined) return state === 'waiting' && dueAt > now ? 'delayed' : state
   if (run.isCancelled) return undefined
   return isOwnerGone(run.owner) ? 'waiting' : 'running'
 }
 
-/** @returns `undefined` for a cancelled job. */
+/** @returns `undefined` for a cancelled or hidden job. */
 export function foundOf({ log }: OpenQueue, job: Job, now: number): Found | undefined {
   const state = stateOf(job, now, (owner) => isGone(log, owner))
   const time = state === 'delayed' ? job.dueAt : job.queuedAt

@@ -8,6 +8,7 @@ import { abortable } from '../common/requests.js'
 import { fetchListed, foundOf } from './listing.js'
 import type { Found, Listed } from './listing.js'
 import type { OpenQueue, QueueListener } from './stored/open-queue.js'
+import { isHidden } from './table/job-records.js'
 import type { JobTable } from './table/job-table.js'
 import type { Job } from './table/job.js'
 
@@ -16,20 +17,21 @@ export async function awaitResult(
   id: string,
   signal: AbortSignal | undefined,
 ): Promise<unknown> {
-  const { copy, writes } = queue
+  const { writes } = queue
   let number = 0
   const mark = (): void =>
     void writes.send(['await', id]).then((found) => (number = Number(found)), handledElsewhere)
   // The mark must not wait for the read, because the job may end meanwhile.
-  const known = copy.isCurrent ? copy.table.find(id) : undefined
-  if (!signal?.aborted && (needsMark(known) || queue.lastPut?.isOpen === true)) mark()
+  throwIfAborted(signal)
+  const known = queue.table
+  if (known === undefined || isUnfinished(known.find(id)) || queue.lastPut?.isOpen === true) mark()
   const ending = queue.read(
     (table) => {
       throwIfAborted(signal)
       // A later call in the mark's batch may have given the id to another job.
       const job = number > 0 ? table.jobs.get(number) : table.find(id)
       if (job?.id !== id) return undefined
-      if (needsMark(job)) mark()
+      if (isUnfinished(job) && !job.isAwaited) mark()
       return Waits.of(queue).forEnd(job, signal)
     },
     { signal },
@@ -41,9 +43,14 @@ export async function awaitResult(
   return resultOf(listed, id, queue.path)
 }
 
-/** True if the job's worker does not know yet that it must store the result. */
-function needsMark(job: Job | undefined): boolean {
-  return (job?.state === 'waiting' || job?.state === 'running') && !job.isAwaited
+function isUnfinished(job: Job | undefined): boolean {
+  return job?.state === 'waiting' || job?.state === 'running'
+}
+
+/** Like `foundOf`, but it also finds a hidden job. */
+function foundFor(queue: OpenQueue, job: Job): Found | undefined {
+  if (!isHidden(job)) return foundOf(queue, job, 0)
+  return { job, version: job.version, state: 'completed', time: 0, turn: 0 }
 }
 
 function resultOf(job: Listed | undefined, id: string, path: string): unknown {
@@ -108,7 +115,7 @@ class Waits implements QueueListener {
           const isSame =
             job !== undefined &&
             (table === known ? job === awaited : job.id === id && job.createdAt === createdAt)
-          const found = isSame ? foundOf(this.#queue, job, 0) : undefined
+          const found = isSame ? foundFor(this.#queue, job) : undefined
           // A long wait must not keep a table that a reload has replaced.
           if (isSame) [known, awaited] = [table, job]
           if (found !== undefined && found.state !== 'dead' && found.state !== 'completed') return

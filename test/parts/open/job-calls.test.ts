@@ -177,10 +177,10 @@ inBoth(test, 'waiting calls get a result that is not kept', async (t, { one, two
   t.deepEqual(await Promise.all(results), [1, 1, undefined])
   await world.advance(1000)
   await t.throwsAsync(queue.result(ids[2]!), { code: 'NO_RESULT', message: /had ended before/ })
-  await worker.stop()
-  await world.advance(70_000)
   t.is(await queue.get(ids[0]!), undefined)
-  await world.advance(70_000)
+  t.true((await queue.list('completed').next()).done)
+  await worker.stop()
+  await world.advance(140_000)
   t.deepEqual((await zk.getChildren('/queues').catch(() => ({ children: [] }))).children, [])
 })
 
@@ -202,6 +202,16 @@ inBoth(test, 'a call in the tick of its add never comes too late', async (t, { o
     const [, result] = await Promise.all([queue.add(value, { id: 'a' }), queue.result('a')])
     t.is(result, -value)
   }
+})
+
+test('a late call does not get the result of an earlier job with its id', async (t) => {
+  const { one, world } = await services(t, 'replicas', { size: 1 })
+  const queue = one.queue<number>('q')
+  queue.work((value) => value)
+  t.deepEqual(await Promise.all([queue.add(1, { id: 'a' }), queue.result('a')]), ['a', 1])
+  await queue.add(2, { id: 'a' })
+  await world.advance(1000)
+  await t.throwsAsync(queue.result('a'), { code: 'NO_RESULT' })
 })
 
 test('a kept result does not expire because a call has waited for it', async (t) => {

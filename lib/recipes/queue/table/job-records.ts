@@ -46,7 +46,7 @@ export class JobRecords implements LogTable {
   /** These two have the oldest first. */
   readonly dead: Set<Job> = new Set()
   readonly completed: Set<Job> = new Set()
-  /** The completed jobs with `isAwaited`, the oldest first. */
+  /** The completed jobs that are hidden, the oldest first. */
   readonly awaited: Set<Job> = new Set()
   completedBytes = 0
   readonly segments: Map<string, Segment> = new Map()
@@ -164,9 +164,9 @@ export class JobRecords implements LogTable {
     this.jobs.set(job.number, job)
     if (job.state === 'dead' || job.state === 'completed') {
       this[job.state].add(job)
-      this.endedById.append(job.id, job)
+      if (!isHidden(job)) this.endedById.append(job.id, job)
+      else this.awaited.add(job)
       if (job.state === 'completed') this.completedBytes += storedBytesOf(job)
-      if (job.state === 'completed' && job.isAwaited) this.awaited.add(job)
     } else {
       if (job.id !== undefined && job.run?.isCancelled !== true) this.byId.set(job.id, job)
       this.#byKey.append(job.key, job)
@@ -179,9 +179,9 @@ export class JobRecords implements LogTable {
     this.jobs.delete(job.number)
     if (state === 'dead' || state === 'completed') {
       this[state].delete(job)
-      this.endedById.remove(job.id, job)
+      if (!isHidden(job)) this.endedById.remove(job.id, job)
+      else this.awaited.delete(job)
       if (state === 'completed') this.completedBytes -= storedBytesOf(job)
-      if (job.isAwaited) this.awaited.delete(job)
       return this.listener?.onChange(job)
     }
     this.running.delete(job)
@@ -191,6 +191,14 @@ export class JobRecords implements LogTable {
     this.listener?.onChange(job)
     if (next !== undefined) this.listener?.onChange(next)
   }
+}
+
+/**
+ * True if the job is kept only for the calls that have waited for it, which know its number. By its
+ * id, a later call could take its result for that of a later job.
+ */
+export function isHidden(job: Job): boolean {
+  return job.state === 'completed' && job.isAwaited
 }
 
 function rowBytesOf({ id, key, options }: Job): number {
