@@ -41,7 +41,7 @@ export const LAYERS = {
       ...COMMON,
     ],
   },
-  nestjs: { packages: [NODE], only: ['open', 'adapters', 'app/shutdown', ...API] },
+  nestjs: { packages: [NODE], only: ['open', 'recipes', 'adapters', 'app/shutdown', ...API] },
   open: {
     packages: [NODE],
     only: ['client', 'recipes', 'app', 'shell/transport', ...COMMON],

@@ -17,10 +17,11 @@ export type Foreign = any
 
 /**
  * @param dependency Loads this dependency of the peer instead, in the version that the peer uses.
+ * @param entry The entry point that needs the peer, for the error message.
  * @throws ZooKeeperError INSTALLATION if the peer is not installed.
  */
-export function loadPeer(name: string, dependency?: string): unknown {
-  const path = resolvePeer(name, `adapters/${name}`)
+export function loadPeer(name: string, dependency?: string, entry = `adapters/${name}`): unknown {
+  const path = resolvePeer(name, entry)
   return createRequire(path)(dependency ?? path)
 }
 

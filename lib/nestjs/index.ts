@@ -1,7 +1,7 @@
 /// <reference types="node" preserve="true" />
 /**
  * The entry point of `vivarium/nestjs`: a global module that opens the shared state, and drains it
- * in `app.close()`.
+ * in `app.close()`, and the decorators for queues and schedules.
  */
 import { withPeer } from '../adapters/peer.js'
 import type { Foreign } from '../adapters/peer.js'
@@ -10,7 +10,16 @@ import { drainTimeoutMs } from '../app/session/lifecycle/drain.js'
 import { TIMEOUT_MS_MAX } from '../app/session/lifecycle/session-chain.js'
 import { open } from '../open/open.js'
 import type { OpenOptions } from '../open/open-options.js'
+import type { Shared } from '../open/shared.js'
+import { getQueueToken } from './decorators.js'
+import { decoratedIn } from './discovery.js'
+import type { NestModule } from './discovery.js'
 import { Lifecycle } from './lifecycle.js'
+import { injectedQueues } from './marks.js'
+import { startAll } from './start.js'
+
+export { Cron, InjectQueue, Process, Processor, getQueueToken } from './decorators.js'
+export type { CronOptions, DecoratorFor } from './decorators.js'
 
 /**
  * The NestJS injection token for the result of `open`, which {@link VivariumModule} provides:
@@ -72,15 +81,16 @@ export interface VivariumDynamicModule {
   global: boolean
   /** The `imports` that were passed to `forRootAsync`. */
   imports: Foreign[]
-  /** The providers that open the shared state and shut it down. */
-  providers: Foreign[]
-  /** The token {@link VIVARIUM}. */
-  exports: symbol[]
+  /** The providers that open the shared state, inject its queues and shut it down. */
+  readonly providers: Foreign[]
+  /** The token {@link VIVARIUM}, and those of the queues. */
+  readonly exports: (string | symbol)[]
 }
 
 /**
  * A global module for NestJS 11 and 12 that calls `open`, and provides its result under the token
- * {@link VIVARIUM}. Import it once, in the root module.
+ * {@link VIVARIUM}. Import it once, in the root module. It also provides the queues for
+ * {@link InjectQueue}, and starts the methods that have {@link Process} or {@link Cron}.
  *
  * `app.close()` shuts down gracefully. Before the `onModuleDestroy` hook of any other module runs,
  * the HTTP server stops listening, and running requests and jobs finish. Then WebSockets are
@@ -142,10 +152,22 @@ export class VivariumModule {
         {
           provide: Lifecycle,
           inject: [VIVARIUM, OPTIONS, nest.HttpAdapterHost, nest.ModulesContainer],
-          useFactory: lifecycleOf,
+          useFactory: lifecycleOf.bind(undefined, nest),
         },
       ]
-      return { module: VivariumModule, global: true, imports, providers, exports: [VIVARIUM] }
+      // Nest reads the getters when it creates the application. So they also cover the classes
+      // that are loaded after this call.
+      return {
+        module: VivariumModule,
+        global: true,
+        imports,
+        get providers() {
+          return [...providers, ...[...injectedQueues()].map(queueProvider)]
+        },
+        get exports() {
+          return [VIVARIUM, ...[...injectedQueues()].map(getQueueToken)]
+        },
+      }
     })
   }
 }
@@ -160,19 +182,29 @@ function openWith(given: VivariumModuleOptions | string | undefined): Promise<un
   return open(options)
 }
 
+function queueProvider(name: string): object {
+  // A test may have replaced the shared state with a mock that has no queues.
+  const useFactory = (shared: Partial<Shared> | undefined): unknown => shared?.queue?.(name)
+  return { provide: getQueueToken(name), inject: [VIVARIUM], useFactory }
+}
+
 function lifecycleOf(
-  shared: unknown,
+  nest: Foreign,
+  shared: Shared,
   options: VivariumModuleOptions | undefined,
   host: Foreign,
-  modules: Map<string, { readonly metatype: unknown; distance: number }>,
+  modules: Map<string, NestModule>,
 ): Lifecycle {
   // Nest destroys modules in the order of their distance from the root, and global modules last. It
   // has no option for that order, and jobs must finish before any other module closes what they
-  // use.
+  // use. Nest starts modules in the opposite order, so jobs also begin after all other hooks.
   for (const each of modules.values()) if (each.metatype === VivariumModule) each.distance = -1
-  return new Lifecycle(shared, host, {
+  const plan = {
     delayMs: options?.shutdownDelay ?? 0,
     timeoutMs: drainTimeoutMs({ timeout: options?.shutdownTimeout }),
     closesServer: options?.closeServer ?? true,
-  })
+  }
+  return new Lifecycle(shared, host, plan, () =>
+    startAll(shared, decoratedIn(nest, modules.values())),
+  )
 }

@@ -1,4 +1,7 @@
-/** The provider whose hooks run the phases of a graceful shutdown inside Nest's `app.close()`. */
+/**
+ * The provider whose hooks start the decorated methods, and run the phases of a graceful shutdown
+ * inside Nest's `app.close()`.
+ */
 import { Server } from 'node:net'
 import { Deferred } from '../app/api/deferred.js'
 import type { Coordinator } from '../app/session/coordinator.js'
@@ -23,11 +26,14 @@ export class Lifecycle {
   readonly #host: AdapterHost
   readonly #plan: ShutdownPlan
   readonly #drained = new Deferred<void>()
+  /** `undefined` once it has been called. A testing module and its application share providers. */
+  #start: (() => void) | undefined
   #requests: Requests[] = []
   /** True while the server is left to Nest, which closes it before `onApplicationShutdown`. */
   #isServing: boolean
 
-  constructor(shared: unknown, host: AdapterHost, plan: ShutdownPlan) {
+  constructor(shared: unknown, host: AdapterHost, plan: ShutdownPlan, start: () => void) {
+    this.#start = start
     this.#session = serviceOf(shared)?.session
     this.#host = host
     this.#plan = plan
@@ -39,6 +45,20 @@ export class Lifecycle {
     // A third-party adapter may have another kind of server, which only Nest can close.
     if (server instanceof Server && this.#plan.closesServer)
       this.#requests = [new Requests(server, { closesSockets: true })]
+  }
+
+  /** The last hook of the start, so a job finds all other providers ready. */
+  async onApplicationBootstrap(): Promise<void> {
+    const start = this.#start
+    this.#start = undefined
+    if (this.#session === undefined) return
+    try {
+      start?.()
+    } catch (error) {
+      // After a failed start, `close()` of an application context rejects without running a hook.
+      await this.#drain(this.#plan.timeoutMs)
+      throw error
+    }
   }
 
   /**

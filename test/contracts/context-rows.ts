@@ -61,6 +61,8 @@ export const EXEMPT: Readonly<Record<string, string>> = {
   'gracefulShutdown ShutdownOptions.server ShutdownOptions.cleanup':
     'they run once, as the process exits; test/system/process/shutdown.slow.test.ts checks their context',
   'VivariumModuleAsyncOptions.useFactory': 'Nest calls it, and the library does not',
+  'Cron Process Processor':
+    'decorators; they pass methods and options on to `schedule` and `work`, which have rows',
   AdminHandler: 'the program calls the handler, and that calls `next` before it returns',
 }
 

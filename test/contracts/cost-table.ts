@@ -19,7 +19,7 @@ const EXEMPT = {
   'It only gives another type to a queue or to its method.':
     'Queue.withResults SharedQueue.withResults QueueWithResults.consume SharedQueueWithResults.work ResultMethods.{result,get,list,clear}',
   'It starts or administers a process, and has no item or key.':
-    'admin backup checkBackup restore connect ensemble gracefulShutdown join ready serve startWorkers VivariumModule.{forRoot,forRootAsync} SessionOpener.openSession Coordinator.constructor Coordinator.nextSession',
+    'admin backup checkBackup restore connect ensemble gracefulShutdown join ready serve startWorkers VivariumModule.{forRoot,forRootAsync} Cron InjectQueue Process Processor getQueueToken SessionOpener.openSession Coordinator.constructor Coordinator.nextSession',
   'It converts its arguments, and reads no state.':
     'decodeName encodeName AclBuilders.{world,digest,ip} OpBuilders.{create,delete,setData,check,getData,getChildren} Coordinator.[Symbol.hasInstance]',
   'It adds or removes a listener in memory.':

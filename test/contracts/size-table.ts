@@ -29,7 +29,7 @@ const EXEMPT = {
   'It only gives another type to a queue or to its method.':
     'Queue.withResults SharedQueue.withResults QueueWithResults.consume SharedQueueWithResults.work ResultMethods.{result,get,list,clear}',
   'It starts or administers a process. Backups and restores are steps of each row.':
-    'admin backup checkBackup restore connect ensemble gracefulShutdown join open ready serve startWorkers VivariumModule.{forRoot,forRootAsync} SessionOpener.openSession Coordinator.constructor',
+    'admin backup checkBackup restore connect ensemble gracefulShutdown join open ready serve startWorkers VivariumModule.{forRoot,forRootAsync} Cron InjectQueue Process Processor getQueueToken SessionOpener.openSession Coordinator.constructor',
   'It converts its arguments, and stores nothing.': `decodeName encodeName AclBuilders.{world,digest,ip}
     OpBuilders.{create,delete,setData,check,getData,getChildren} Coordinator.{transaction,addAuth,[Symbol.hasInstance]}
     SessionStore.createSession RateLimitStore.init FastifyStore.child`,

@@ -41,7 +41,8 @@ function startJob(shared) {
 const LONG_TIMEOUT = { 'cleanup:': 'timeout: 60_000, $&' }
 
 const NEST = {
-  '  onApplicationBootstrap() {': '$& void startJob(this.shared);',
+  'class Jobs {':
+    '$& @Inject(VIVARIUM) shared; onApplicationBootstrap() { void startJob(this.shared) }',
   "  @Get('hits')": "@Get('slow') slow() { return slow(this.shared) }\n$&",
   // The root module is the first that Nest destroys.
   'providers: [Jobs': "$&, { provide: 'pool', useValue: { onModuleDestroy: endPool } }",
@@ -149,6 +150,20 @@ for (const [name, [file, changes]] of Object.entries(PROGRAMS)) {
     t.deepEqual(new Set(Object.values(await shared.queue('mails').counts())), new Set([0]))
   })
 }
+
+test.serial('the NestJS program with a processor runs its job and shuts down', async (t) => {
+  t.timeout(120_000)
+  const cwd = project(t)
+  symlinkSync(rootPath('node_modules/@nestjs'), join(cwd, 'node_modules/@nestjs'), 'junction')
+  writeFileSync(join(cwd, 'service.mjs'), programOf('nest-queue.ts', {}))
+  // As in Jest, `require` cannot load NestJS then.
+  const execArgv = ['--no-experimental-require-module']
+  const service = Child.start(t, 'service.mjs', [], { cwd, execArgv })
+  await Promise.all([service.said('ready'), service.said('welcome, ada@example.com')])
+  service.process.kill('SIGTERM')
+  const { code, stderr } = await service.end()
+  t.is(code, 0, stderr)
+})
 
 test.serial('the CommonJS program counts requests, runs its job and shuts down', async (t) => {
   t.timeout(120_000)
