@@ -6,11 +6,11 @@ import { loadPeer } from '../adapters/peer.js'
 import type { Foreign } from '../adapters/peer.js'
 import { badArguments, describe } from '../app/api/arguments.js'
 import type { Coordinator } from '../app/session/coordinator.js'
-import type { WorkOptions } from '../open/shared-queue.js'
+import type { Job } from '../open/job.js'
+import type { WorkOptions } from '../open/queue-types.js'
 import type { ScheduleOptions } from '../recipes/jobs/schedule.js'
 import type { ScheduledJob } from '../recipes/jobs/scheduled-run.js'
 import type { RetryDelay } from '../recipes/queue/options/retry-options.js'
-import type { QueueItem } from '../recipes/queue/working/queue-item.js'
 import { injectedQueues, labelOf, ownMarks } from './marks.js'
 import type { MethodKey } from './marks.js'
 
@@ -116,7 +116,7 @@ export function Processor(
 export function Process(
   name?: string,
   options?: WorkOptions<number | RetryDelay>,
-): DecoratorFor<(value: Foreign, job: QueueItem<Coordinator>) => unknown> {
+): DecoratorFor<(value: Foreign, job: Job<Foreign>) => unknown> {
   return (prototype, key, descriptor) => {
     const label = checkMethod('@Process', prototype, key, descriptor)
     if (name !== undefined) checkString(`${label}: the job's name in @Process`, name)

@@ -2,7 +2,7 @@
  * Stores what the decorators say about classes and methods, and reads it back with inheritance. The
  * keys come from `Symbol.for`, so the CommonJS build and the ES module see each other's marks.
  */
-import type { WorkOptions } from '../open/shared-queue.js'
+import type { WorkOptions } from '../open/queue-types.js'
 import type { Shared } from '../open/shared.js'
 import type { RetryDelay } from '../recipes/queue/options/retry-options.js'
 
