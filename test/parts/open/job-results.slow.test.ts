@@ -68,7 +68,6 @@ inBoth(
       ],
       [() => other.cancel('a'), NO_RESULT],
       [() => other.clear('waiting'), NO_RESULT],
-      [() => run(() => 1), NO_RESULT],
       [() => one.zk.close(), { code: 'SESSION_CLOSED' }],
     ] as const) {
       await queue.put(0, { id: 'a' })

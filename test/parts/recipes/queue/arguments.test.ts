@@ -28,12 +28,13 @@ test('each numeric option of a queue is accepted exactly within its bounds', (t)
     ['priority', integer, 0, 9999, (priority) => put({ priority }).priority],
     ['delay', ms, 0, DECADE_MS, (delay) => put({ delay }).delayMs],
     ['duration', ms, 0, DECADE_MS, (duration) => checkPause({ duration })],
-    ['retryDelay', ms, 0, 3_600_000, (retryDelay) => put({ retryDelay }).retryDelay],
+    ['retryDelay', ms, 0, DECADE_MS, (retryDelay) => put({ retryDelay }).retryDelay],
+    ['maxRetryDelay', ms, 0, DECADE_MS, (maxRetryDelay) => put({ maxRetryDelay }).maxRetryDelay],
     [
       'retryDelay',
       ms,
       0,
-      3_600_000,
+      DECADE_MS,
       (retryDelay) => consume({ attempts: 1, retryDelay }).rules?.delayMs,
     ],
     ['timeout', ms, 1, 24 * DAY_MS, (timeout) => consume({ timeout }).timeoutMs],
@@ -177,7 +178,7 @@ test("a queue's invalid argument is refused with its name, its rule and its valu
 
 test("a queue's options have their defaults, and accept Infinity where it means no limit", (t) => {
   const rules = { attempts: 1, delayMs: 1000, deaths: 5 }
-  t.deepEqual(consume({ attempts: 1 }).rules, rules)
+  t.deepEqual(consume({ attempts: 1 }).rules, { ...rules, delayMsMax: undefined })
   t.like(consume({ attempts: 1, retryDelay: fail }).rules, rules)
   for (const retryDelay of [1, fail])
     t.is(consume({ attempts: 1, retryDelay, deaths: Infinity }).rules?.deaths, Infinity)

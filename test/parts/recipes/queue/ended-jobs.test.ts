@@ -28,7 +28,7 @@ test('a waiting result does not report the dead letter of a later job', async (t
   await queue.put('', { id: 'a' })
   const waiting = t.throwsAsync(queue.result('a'), {
     code: 'NO_RESULT',
-    message: `the job "a" of /q has no result: it is unknown, was cancelled or cleared, or is not kept by the option 'keepCompleted' of its worker`,
+    message: `the job "a" of /q has no result: it is unknown, was cancelled or cleared, or had ended before this call and is not kept by the option 'keepCompleted' of its worker`,
   })
   await world.advance(50)
   await Promise.all([queue.cancel('a'), bury(queue, 'later', { id: 'a' })])
