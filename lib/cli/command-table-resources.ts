@@ -38,6 +38,11 @@ const ENTRIES: readonly Entry[] = [
         help: 'list, retry or clear only items whose error contains this',
       },
       id: { value: 'ID', isList: true, help: 'list, retry or clear only items with this id' },
+      name: {
+        value: 'TEXT',
+        isList: true,
+        help: 'likewise for a job’s name; also filters schedules',
+      },
       ...COUNT,
       ...YES_OPTION,
       ...CREATE,

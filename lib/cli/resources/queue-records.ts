@@ -42,7 +42,7 @@ export function dataCellOf(data: Buffer): string {
 }
 
 export function rowOf(job: Job): OutputRecord {
-  const { id, key, attempts, dueAt, startedAt, failedAt, error, data, progress } = job
+  const { id, name, key, attempts, dueAt, startedAt, failedAt, error, data, progress } = job
   const { completedAt, result } = job.state === 'completed' ? job : {}
   const texts = {
     error: error && excerpt(error, CELL_LENGTH),
@@ -50,7 +50,7 @@ export function rowOf(job: Job): OutputRecord {
     progress: valueCellOf(progress),
     result: valueCellOf(result),
   }
-  return { id, key, attempts, dueAt, startedAt, failedAt, completedAt, ...texts }
+  return { id, name, key, attempts, dueAt, startedAt, failedAt, completedAt, ...texts }
 }
 
 function valueCellOf(value: unknown): string | undefined {

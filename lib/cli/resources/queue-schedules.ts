@@ -2,6 +2,7 @@
 import { isOverdue } from '../../admin/queue-figures.js'
 import { storedTextOf } from '../../admin/shown-text.js'
 import { Queue } from '../../recipes/queue/queue.js'
+import { flagValues } from '../command.js'
 import { confirmDeletion } from '../confirm.js'
 import { notFound } from './dispatch.js'
 import type { Resource } from './dispatch.js'
@@ -9,15 +10,30 @@ import { dataCellOf, dataFieldsOf } from './queue-records.js'
 import { printList, quoted } from './records.js'
 
 export async function listSchedules(resource: Resource): Promise<void> {
-  const { session, path, signal, output } = resource
+  const { session, path, signal, flags, output } = resource
   const now = session.clock.wall()
   const all = await new Queue(session, path).schedules({ signal })
-  await printList(resource, all, ({ data, ...schedule }) => {
-    const { id, when, timeZone, nextAt, lastAt, skipped } = schedule
+  const exists = (name: string): boolean => all.some((one) => one.name === name)
+  const names = await Promise.all(
+    flagValues(flags, 'name').map((name) => storedTextOf(name, exists)),
+  )
+  const chosen = all.filter(({ name }) => names.length === 0 || names.some((each) => each === name))
+  await printList(resource, chosen, ({ data, ...schedule }) => {
+    const { id, name, when, timeZone, nextAt, lastAt, skipped } = schedule
     const overdue = isOverdue(now - nextAt.getTime())
     if (output.isJson) return { ...schedule, ...dataFieldsOf(data), overdue }
     const times = typeof when === 'string' ? when : `every ${when.every} ms`
-    return { id, when: times, timeZone, nextAt, overdue, lastAt, skipped, data: dataCellOf(data) }
+    return {
+      id,
+      name,
+      when: times,
+      timeZone,
+      nextAt,
+      overdue,
+      lastAt,
+      skipped,
+      data: dataCellOf(data),
+    }
   })
 }
 

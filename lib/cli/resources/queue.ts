@@ -1,7 +1,7 @@
 /**
  * `vivarium queue`: inspects and manages a job queue (`shared.queue(NAME)`) through the library's
- * `Queue`. dispatch.ts parses the arguments and calls these actions. `--error` and `--id` filter
- * the items. A *dead letter* is an item that is no longer retried automatically.
+ * `Queue`. dispatch.ts parses the arguments and calls these actions. `--error`, `--id` and `--name`
+ * filter the items. A *dead letter* is an item that is no longer retried automatically.
  */
 import { errorLinesOf } from '../../admin/error-pattern.js'
 import type { ErrorLine } from '../../admin/error-pattern.js'
@@ -30,7 +30,7 @@ import type { QueueWithResults } from '../../recipes/queue/queue.js'
 const GROUPS_MAX = 10
 /** The progress line is updated once for this many items. */
 const PROGRESS_ITEMS = 200
-const FILTERS = ['error', 'id']
+const FILTERS = ['error', 'id', 'name']
 
 type State = QueueState | 'completed'
 
@@ -54,7 +54,7 @@ export const QUEUE: ResourceType = {
     clear: { positionals: ['waiting|delayed|dead|completed'], options: FILTERS, run: clear },
     run: { positionals: ['ID'], run },
     cancel: { positionals: ['ID'], run: cancel },
-    schedules: { options: ['count'], run: listSchedules },
+    schedules: { options: ['name', 'count'], run: listSchedules },
     unschedule: { positionals: ['ID'], run: unschedule },
   },
 }
@@ -191,10 +191,14 @@ function errorRowOf({ count, distinct, error, example }: ErrorLine): OutputRecor
   return { count, distinct, error, example }
 }
 
-/** The values of `--error` (`texts`) and `--id`. `groups` is filled only if a text contains `*`. */
+/**
+ * The values of `--error` (`texts`), `--id` and `--name`. `groups` is filled only if a text
+ * contains `*`.
+ */
 interface ItemFilter {
   readonly texts: readonly string[]
   readonly ids: readonly string[]
+  readonly names: readonly string[]
   readonly groups: ErrorGroups
 }
 
@@ -206,8 +210,12 @@ async function itemFilterOf(resource: Resource, state: State): Promise<ItemFilte
   const ids = await Promise.all(
     flagValues(resource.flags, 'id').map((id) => storedIdOf(resource, id)),
   )
+  const names = await Promise.all(
+    flagValues(resource.flags, 'name').map((name) => storedNameOf(resource, name)),
+  )
   const needsGroups = texts.some((text) => text.includes('*'))
-  return { texts, ids, groups: needsGroups ? await groupsOf(resource, state) : new ErrorGroups() }
+  const groups = needsGroups ? await groupsOf(resource, state) : new ErrorGroups()
+  return { texts, ids, names, groups }
 }
 
 /**
@@ -217,6 +225,15 @@ async function itemFilterOf(resource: Resource, state: State): Promise<ItemFilte
 function storedIdOf(resource: Resource, shown: string): Promise<string> {
   const exists = async (id: string): Promise<boolean> =>
     id.length <= KEY_UNITS_MAX && (await queueOf(resource).get(id)) !== undefined
+  return storedTextOf(shown, exists)
+}
+
+/** Like `storedIdOf`, for the name of a job. */
+function storedNameOf({ session, path }: Resource, shown: string): Promise<string> {
+  const exists = (name: string): Promise<boolean> =>
+    OpenQueue.of(session, path).read(({ jobs }) =>
+      Array.from(jobs.values()).some(({ options }) => options?.name === name),
+    )
   return storedTextOf(shown, exists)
 }
 
@@ -241,10 +258,11 @@ async function* itemsOf(resource: Resource, state: State): AsyncGenerator<Job> {
 async function* matchingItems(
   resource: Resource,
   state: State,
-  { texts, ids, groups }: ItemFilter,
+  { texts, ids, names, groups }: ItemFilter,
 ): AsyncGenerator<Job> {
   for await (const item of itemsOf(resource, state)) {
     if (ids.length > 0 && !ids.some((id) => id === item.id)) continue
+    if (names.length > 0 && !names.some((name) => name === item.name)) continue
     if (texts.length === 0 || texts.some((text) => groups.matches(item.error ?? '', text)))
       yield item
   }
@@ -253,7 +271,7 @@ async function* matchingItems(
 /**
  * Returns the last error of each item that matches the filter, by its `identityOf`.
  *
- * @throws Failure if any `--error` or `--id` matches no item, because it may be mistyped.
+ * @throws Failure if any `--error`, `--id` or `--name` matches no item, because it may be mistyped.
  */
 async function matchingErrors(
   resource: Resource,
@@ -261,16 +279,18 @@ async function matchingErrors(
 ): Promise<Map<string, string | undefined>> {
   const errors = new Map<string, string | undefined>()
   const itemFilter = await itemFilterOf(resource, state)
-  let { texts, ids } = itemFilter
+  let { texts, ids, names } = itemFilter
   for await (const job of matchingItems(resource, state, itemFilter)) {
-    const { id, error } = job
+    const { id, name, error } = job
     errors.set(identityOf(job), error)
     texts = texts.filter((text) => !itemFilter.groups.matches(error ?? '', text))
     ids = ids.filter((each) => each !== id)
+    names = names.filter((each) => each !== name)
   }
   const unused = [
     ...texts.map((text) => `--error ${quoted(text)}`),
     ...ids.map((id) => `--id ${quoted(id)}`),
+    ...names.map((name) => `--name ${quoted(name)}`),
   ]
   if (unused.length === 0) return errors
   throw notFound(
@@ -282,9 +302,9 @@ function isFiltered({ flags }: Resource): boolean {
   return FILTERS.some((option) => option in flags)
 }
 
-/** The number in a path starts again in an empty queue. */
-function identityOf({ path, createdAt }: Job): string {
-  return `${path} ${createdAt?.getTime()}`
+/** The number in a path starts again in an empty queue, and `replace` can change a job's name. */
+function identityOf({ path, createdAt, name }: Job): string {
+  return `${path} ${createdAt?.getTime()} ${JSON.stringify(name)}`
 }
 
 function among(chosen: ReadonlyMap<string, unknown> | undefined): BulkOptions['filter'] {

@@ -3,6 +3,7 @@ import { FakeProcess } from '../../fake-process.js'
 import { PassThrough } from 'node:stream'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
+import type { Flags } from '../../../lib/cli/command.js'
 import { confirmDeletion } from '../../../lib/cli/confirm.js'
 import type { Resource, ResourceType } from '../../../lib/cli/resources/dispatch.js'
 import { ErrorGroups } from '../../../lib/cli/resources/error-groups.js'
@@ -22,9 +23,14 @@ async function scene(t: ExecutionContext, type: ResourceType) {
   const [path, { signal }] = [`${type.parentPath}/x`, new AbortController()]
   const resource = { name: 'x', path, session, signal, flags: { yes: true } }
   /** Runs an action, or `show`. Times become `TIME`, and columns get one space between them. */
-  const run = async (verb: string, word = '', isJson = false): Promise<string[]> => {
+  const run = async (
+    verb: string,
+    word = '',
+    isJson = false,
+    flags: Flags = {},
+  ): Promise<string[]> => {
     const lines = await printedBy((output) => {
-      const own = { ...resource, output }
+      const own = { ...resource, flags: { ...resource.flags, ...flags }, output }
       return verb === 'show' ? type.show?.(own) : type.actions[verb]!.run(own, word, undefined)
     }, isJson)
     return lines.map((line) =>
@@ -35,7 +41,7 @@ async function scene(t: ExecutionContext, type: ResourceType) {
 }
 
 test('the record of a job has its exact data, and its row has short texts', (t) => {
-  const fields = { id: 'i', key: 'k', attempts: 2 }
+  const fields = { id: 'i', name: 'n', key: 'k', attempts: 2 }
   const record = (text: string): unknown =>
     recordOf({ ...fields, value: 0, path: '/p', data: Buffer.from(text) } as never)
   t.deepEqual(record('[1]'), { ...fields, value: [1], base64: undefined })
@@ -79,6 +85,57 @@ test('the stored schedules of a queue are listed with their times, and removed b
   ])
   t.deepEqual(await run('unschedule', 'a\\nb', true), ['{"name":"x","id":"a\\nb"}'])
   t.deepEqual(await run('unschedule', 'c'), ['the schedule "c" is removed'])
+})
+
+test('lists show names as escaped text, and --name selects by the whole name', async (t) => {
+  const { session, path, run } = await scene(t, QUEUE)
+  const queue = new Queue(session, path)
+  await queue.put('1', { id: 'none' })
+  t.deepEqual(await run('list', 'waiting'), ['ID ATTEMPTS DATA', 'none 0 1'])
+  for (const [id, name] of Object.entries({ a: 'mail', b: 'mail\n\u001B[2J' })) {
+    await queue.put('1', { id, name })
+    await queue.schedule(id, { every: 3_600_000 }, '1', { name })
+  }
+  const shown = 'mail\\n\\u001b[2J'
+  const [head, a, b] = ['ID NAME ATTEMPTS DATA', 'a mail 0 1', `b ${shown} 0 1`]
+  t.deepEqual(await run('list', 'waiting'), [head, 'none - 0 1', a, b])
+  t.deepEqual(await run('list', 'waiting', false, { name: ['mail'] }), [head, a])
+  t.deepEqual(await run('list', 'waiting', false, { name: [shown] }), [head, b])
+  t.true((await run('get', 'b')).includes(`name ${shown}`))
+  t.deepEqual(await run('schedules', '', false, { name: [shown] }), [
+    'ID NAME WHEN NEXT_AT OVERDUE DATA',
+    `b ${shown} every 3600000 ms TIME false 1`,
+  ])
+})
+
+test('retry and clear change only the jobs of --name, and none if a name fits no job', async (t) => {
+  const { session, path, run } = await scene(t, QUEUE)
+  const queue = new Queue(session, path)
+  for (const name of ['a', 'b', 'c', undefined]) {
+    await queue.put('', { name })
+    await (await queue.takeLocked()).bury(new Error('no'))
+  }
+  for (const name of ['typo', ''])
+    t.deepEqual(await run('clear', 'dead', false, { name: ['a', name] }), [
+      `1 NOT_FOUND: no dead letter of the queue "x" fits --name "${name}", so nothing was changed`,
+    ])
+  t.deepEqual(await run('retry', '', false, { name: ['a'] }), ['put back 1 dead letter'])
+  t.is((await run('clear', 'dead', false, { name: ['b'] })).at(-1), 'deleted 1 dead letter')
+  t.like(await queue.deadLetters(), [{ name: 'c' }, { name: undefined }])
+})
+
+test('clear --name keeps a job that gets another name after it was counted', async (t) => {
+  const { session, path, resource } = await scene(t, QUEUE)
+  const queue = new Queue(session, path)
+  await queue.put('', { id: 'i', name: 'old' })
+  const output = new RecordedOutput(false)
+  let replacing: Promise<unknown> | undefined
+  output.progress = () =>
+    void (replacing ??= queue.put('', { id: 'i', name: 'new', replace: true }))
+  const flags = { yes: true, name: ['old'] }
+  await QUEUE.actions['clear']!.run({ ...resource, flags, output }, 'waiting', undefined)
+  await replacing
+  t.is(output.text, 'deleted 0 waiting items\n')
 })
 
 test('a schedule shows its current and its last run, and starts no second one', async (t) => {
