@@ -6,7 +6,6 @@
 import { createHash } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
 import type { Session } from '../../app/session/session.js'
-import { scan } from '../../recipes/queue/listing.js'
 import type { Found, ListedState } from '../../recipes/queue/listing.js'
 import type { OpenQueue } from '../../recipes/queue/stored/open-queue.js'
 import { errorLinesOf } from '../error-pattern.js'
@@ -15,10 +14,10 @@ import { changeTimeOf, localTableOf } from '../queue-figures.js'
 import { inSlices } from '../slices.js'
 import { groupLetters } from './error-groups.js'
 import type { Query } from './query.js'
-import { forEachError, openQueue } from './queue-jobs.js'
+import { forEachError, openQueue, scanByShownName } from './queue-jobs.js'
 import { bodyOf } from './znode-writes.js'
 
-export const DELETION_PARAMETERS: readonly string[] = ['path', 'state', 'group', 'until']
+export const DELETION_PARAMETERS: readonly string[] = ['path', 'state', 'name', 'group', 'until']
 
 const DIGEST_LENGTH = 10
 /**
@@ -56,8 +55,8 @@ export async function deletionReport(session: Session, query: Query): Promise<De
 }
 
 /**
- * Resolves with the jobs that the parameters `until` and `group` select. Later dead letters are
- * left out before the grouping, so that they cannot change the groups that an operator saw.
+ * Resolves with the jobs that the parameters `name`, `until` and `group` select. Other dead letters
+ * are left out before the grouping, so that they cannot change the groups that an operator saw.
  */
 export async function chosenJobs(
   queue: OpenQueue,
@@ -69,7 +68,7 @@ export async function chosenJobs(
     query.text('group'),
   ]
   const jobs: Found[] = []
-  const all = await scan(queue, await localTableOf(queue), state)
+  const all = await scanByShownName(queue, await localTableOf(queue), state, query.text('name'))
   await inSlices(await all.slice(), (found) => {
     if (changeTimeOf(found.job) <= until) jobs.push(found)
   })

@@ -1,9 +1,12 @@
-/** Opens a queue for the console, and reads the errors of its jobs. */
+/** Opens a queue for the console, finds its jobs, and reads their errors. */
 import type { Session } from '../../app/session/session.js'
-import { errorOf } from '../../recipes/queue/listing.js'
-import type { Found } from '../../recipes/queue/listing.js'
+import type { LazyList } from '../../recipes/queue/lazy-list.js'
+import { errorOf, scan } from '../../recipes/queue/listing.js'
+import type { Found, ListedState } from '../../recipes/queue/listing.js'
 import { parseNote } from '../../recipes/queue/stored/notes.js'
 import { OpenQueue } from '../../recipes/queue/stored/open-queue.js'
+import type { JobTable } from '../../recipes/queue/table/job-table.js'
+import { candidatesOf } from '../shown-text.js'
 import { inSlices } from '../slices.js'
 
 /** The segments of this many jobs are in memory at once. */
@@ -13,6 +16,22 @@ const PAGE_SIZE = 50
 export function openQueue(session: Session, path: string): OpenQueue {
   session.existsSync(path)
   return OpenQueue.of(session, path)
+}
+
+/**
+ * Like `scan`, for a name as an operator has pasted it. It selects all of its candidates
+ * (../shown-text.ts), so that it means the same for a list and for a later action.
+ */
+export async function scanByShownName(
+  queue: OpenQueue,
+  table: JobTable,
+  state: ListedState,
+  shown: string | undefined,
+): Promise<LazyList<Found> | Found[]> {
+  const names = shown === undefined ? [] : candidatesOf(shown)
+  if (names.length <= 1) return scan(queue, table, state, shown)
+  const all = await (await scan(queue, table, state)).slice()
+  return all.filter(({ job }) => names.some((name) => name === job.options?.name))
 }
 
 /** Visits a long list page by page, and lets the event loop run in between. */

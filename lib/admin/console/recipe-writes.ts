@@ -50,12 +50,20 @@ export function progressOf(session: Session, query: Query): Progress {
 }
 
 /**
- * Pauses or resumes a queue, retries its dead letters, or deletes its items in one state. Three
- * parameters can restrict the last two actions to what the operator saw: `until` (a time), `group`
- * (error-groups.ts) and `shown` (deletion-report.ts).
+ * Pauses or resumes a queue, retries its dead letters, or deletes its items in one state. Four
+ * parameters can restrict the last two actions to what the operator saw: `name` (of the jobs),
+ * `until` (a time), `group` (error-groups.ts) and `shown` (deletion-report.ts).
  */
 export async function writeQueue(session: Session, request: IncomingMessage): Promise<Answer> {
-  const query = new Query(request.url ?? '', ['path', 'action', 'state', 'group', 'until', 'shown'])
+  const query = new Query(request.url ?? '', [
+    'path',
+    'action',
+    'state',
+    'name',
+    'group',
+    'until',
+    'shown',
+  ])
   const path = query.required('path')
   const action = query.choice('action', ['pause', 'resume', 'retryAll', 'clear'])
   if (action === 'pause' || action === 'resume') {

@@ -103,7 +103,17 @@ async function searchJobs(
 ): Promise<void> {
   const excerptIn = (job: Job, value?: Buffer, note?: Buffer): Match['excerpt'] => {
     const { error, stack, result, progress = job.run?.progress } = parseNote(note)
-    for (const text of [job.id, job.key, value?.toString(), error, stack, result, progress]) {
+    const { id, key, options } = job
+    for (const text of [
+      id,
+      options?.name,
+      key,
+      value?.toString(),
+      error,
+      stack,
+      result,
+      progress,
+    ]) {
       const excerpt = text === undefined ? undefined : excerptOf(text, pattern)
       if (excerpt !== undefined) return excerpt
     }

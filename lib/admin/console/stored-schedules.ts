@@ -13,14 +13,23 @@ export interface StoredScheduleReport
   readonly lastAt: number | undefined
 }
 
-/** Sorts by the next time, so that overdue schedules come first. An id selects one schedule. */
+/**
+ * Sorts by the next time, so that overdue schedules come first. An id selects one schedule, and
+ * otherwise a name selects those whose jobs get it.
+ */
 export async function findSchedules(
   session: Session,
   queue: string,
   id: string | undefined,
+  jobName: string | undefined,
 ): Promise<QueueSchedule[]> {
   const all = await fetchSchedules(session, queue)
-  if (id === undefined) return all.sort((a, b) => a.nextAt.getTime() - b.nextAt.getTime())
+  if (id === undefined) {
+    const names = jobName === undefined ? undefined : candidatesOf(jobName)
+    return all
+      .filter((one) => names?.some((name) => name === one.name) ?? true)
+      .sort((a, b) => a.nextAt.getTime() - b.nextAt.getTime())
+  }
   return candidatesOf(id)
     .flatMap((text) => all.filter((one) => one.id === text))
     .slice(0, 1)

@@ -51,7 +51,7 @@ export function itemList({ items, canWrite, isLookup }, refresh) {
  * @param {boolean} withState
  */
 function details(item, withState) {
-  const { path, state, id, key, attempts, error, stack, priority, createdAt } = item
+  const { path, state, id, name, key, attempts, error, stack, priority, createdAt } = item
   const [word, time] = TIMES[state]
   const failures = state === 'completed' ? attempts - 1 : attempts
   const process = processText(item)
@@ -61,6 +61,7 @@ function details(item, withState) {
     'p',
     { class: 'who' },
     id === undefined ? quiet('no id') : idOrKey(id),
+    name !== undefined && quiet('name ', idOrKey(name)),
     key !== undefined && quiet('key ', idOrKey(key)),
     withState && badge(state === 'dead' ? 'bad' : '', state),
     item[time] !== undefined && quiet(word, when(item[time]), process && ` in ${process}`),
@@ -109,8 +110,8 @@ function buttons(item, refresh) {
 }
 
 /**
- * Renders an id or a key. JSON quotes make an empty text, outer white space and control characters
- * visible.
+ * Renders an id, a key or a job's name. JSON quotes make an empty text, outer white space and
+ * control characters visible.
  *
  * @param {string} text
  */

@@ -23,11 +23,12 @@ export function scheduleList({ path, storedSchedules = [], canWrite }, refresh) 
 }
 
 /** @param {StoredSchedule} schedule */
-function head({ id, key, when: times, timeZone, nextAt, lastAt, skipped }) {
+function head({ id, name, key, when: times, timeZone, nextAt, lastAt, skipped }) {
   return element(
     'p',
     { class: 'who' },
     idOrKey(id),
+    name !== undefined && quiet('name ', idOrKey(name)),
     element(
       'span',
       {},

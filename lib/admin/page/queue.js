@@ -2,7 +2,7 @@
  * The console's view of one queue: a tab and a plot for each state, the errors of its dead letters,
  * and its items.
  */
-import { actionButton, askForAll, itemsText, nameOf, pauseButton } from './actions.js'
+import { actionButton, askForAll, itemsText, nameOf, namedText, pauseButton } from './actions.js'
 import { read } from './api.js'
 import { address, badge, element, empty } from './elements.js'
 import { sparkline } from './plot.js'
@@ -64,29 +64,16 @@ export const queue = {
 
   /** @param {Fragment} parameters */
   controls(parameters) {
-    const { path, id = '' } = parameters
-    const label = 'The id to find'
-    const input = element('input', {
-      type: 'search',
-      value: id,
-      placeholder: label,
-      'aria-label': label,
-      spellcheck: 'false',
-    })
-    /** @param {Event} event */
-    const onsubmit = (event) => {
-      event.preventDefault()
-      const state = parameters.state === 'schedules' ? parameters.state : undefined
-      location.hash = address('queue', { path, state, id: input.value })
-    }
+    const { path } = parameters
     return [
       element('a', { href: address('overview') }, 'All queues'),
-      element(
-        'form',
-        { class: 'find', role: 'search', onsubmit },
-        input,
-        element('button', {}, 'Find'),
-      ),
+      searchForm('The id to find', 'Find', parameters.id, (id) => {
+        const state = parameters.state === 'schedules' ? parameters.state : undefined
+        return { path, state, id }
+      }),
+      searchForm('Only jobs with this name', 'Filter', parameters.name, (name) => {
+        return { path, state: parameters.state, name }
+      }),
     ]
   },
 
@@ -132,12 +119,42 @@ export const queue = {
   },
 }
 
+/**
+ * @param {string} label
+ * @param {string} verb
+ * @param {string | undefined} value
+ * @param {(text: string) => Fragment} targetOf Returns the parameters of the view to open.
+ */
+function searchForm(label, verb, value, targetOf) {
+  const input = element('input', {
+    type: 'search',
+    value: value ?? '',
+    placeholder: label,
+    'aria-label': label,
+    spellcheck: 'false',
+  })
+  /** @param {Event} event */
+  const onsubmit = (event) => {
+    event.preventDefault()
+    location.hash = address('queue', targetOf(input.value))
+  }
+  return element(
+    'form',
+    { class: 'find', role: 'search', onsubmit },
+    input,
+    element('button', {}, verb),
+  )
+}
+
 /** @param {Fragment} parameters */
 async function load(parameters) {
   const { path, state, group, id, number, offset } = parameters
+  // A read leaves out an empty parameter and a write does not, so they would select other jobs.
+  const jobName = parameters.name || undefined
   const report = await read('api/queue', {
     path,
     state,
+    name: jobName,
     group,
     id,
     number,
@@ -148,7 +165,7 @@ async function load(parameters) {
   // another tab's buttons under the pointer.
   parameters.state = report.state
   recordCounts(report)
-  return { ...report, group, id, isLookup: (id ?? number) !== undefined, at: Date.now() }
+  return { ...report, jobName, group, id, isLookup: (id ?? number) !== undefined, at: Date.now() }
 }
 
 /**
@@ -157,7 +174,7 @@ async function load(parameters) {
  * @param {string} title
  */
 function tab(report, state, title) {
-  const { path, state: current, isLookup } = report
+  const { path, state: current, jobName, isLookup } = report
   const counts = countsOf(report)
   const samples = histories.get(path) ?? []
   const end = samples[samples.length - 1].at
@@ -171,7 +188,7 @@ function tab(report, state, title) {
     'a',
     {
       class: 'tile',
-      href: address('queue', { path, state }),
+      href: address('queue', { path, state, name: jobName }),
       'aria-current': isCurrent && 'page',
       'data-key': state,
     },
@@ -190,11 +207,11 @@ function tab(report, state, title) {
  * @param {Refresh} refresh
  */
 function errors(report, refresh) {
-  const { path, groups = [], counts, deaths } = report
+  const { path, jobName: name, groups = [], deaths } = report
   const lines = groups.map((one) => {
     const { group, error, firstAt, lastAt } = one
     const pattern = one.count > 1 ? (one.pattern ?? error) : error
-    const href = address('queue', { path, state: 'dead', group })
+    const href = address('queue', { path, state: 'dead', name, group })
     return element(
       'li',
       { 'aria-current': group === report.group && 'true' },
@@ -213,15 +230,23 @@ function errors(report, refresh) {
       bulkButtons(report, one, 'these', refresh),
     )
   })
-  const others = groups.reduce((rest, one) => rest - one.count, counts.dead)
+  // `total` counts only the chosen group, and `counts` ignores the name.
+  const named = report.group === undefined ? report.total : 0
+  const letters = name === undefined ? report.counts.dead : named
+  const others = groups.reduce((rest, one) => rest - one.count, letters)
   const all =
     report.group === undefined
       ? bulkButtons(report, { count: report.total }, 'all', refresh)
-      : element('a', { href: address('queue', { path, state: 'dead' }) }, 'Show all')
+      : element('a', { href: address('queue', { path, state: 'dead', name }) }, 'Show all')
   return element(
     'section',
     { class: 'panel errors' },
-    element('div', { class: 'row' }, element('h2', {}, 'By error'), all),
+    element(
+      'div',
+      { class: 'row' },
+      element('h2', {}, name === undefined ? 'By error' : ['Items', namedText(name), ', by error']),
+      all,
+    ),
     deaths && deadLetterPlot(deaths),
     element('ul', { class: 'lines' }, lines),
     others > 0 && element('p', { class: 'quiet' }, `and ${count(others)} with rarer errors`),
@@ -258,7 +283,7 @@ function bulkButtons(report, chosen, word, refresh) {
   /** @type {(verb: string, action: 'retryAll' | 'clear', kind: string | false) => Child} */
   const button = (verb, action, kind) =>
     actionButton(
-      `${verb} ${word}`,
+      `${verb} ${report.jobName === undefined ? word : 'these'}`,
       chosen.group,
       () => askForAll(report, action, chosen),
       refresh,
@@ -291,9 +316,10 @@ function found(report, refresh) {
  * @param {Refresh} refresh
  */
 function page(report, refresh) {
-  const { state, group, total, offset } = report
-  if (total === 0 && state === 'schedules') return empty('The queue has no schedule.')
-  if (total === 0) return empty(`No item is ${state}`, group && ' with this error', '.')
+  const { state, jobName, group, total, offset } = report
+  const named = namedText(jobName)
+  if (total === 0 && state === 'schedules') return empty('The queue has no schedule', named, '.')
+  if (total === 0) return empty('No item', named, ` is ${state}`, group && ' with this error', '.')
   const range =
     total > PAGE_SIZE && `${count(offset + 1)}–${count(Math.min(offset + PAGE_SIZE, total))} of `
   return [
@@ -305,6 +331,7 @@ function page(report, refresh) {
         {},
         range,
         itemsText(total, state),
+        named,
         ['dead', 'completed'].includes(state) && ', newest first',
       ),
       pageLinks(report, 'top'),
@@ -319,13 +346,13 @@ function page(report, refresh) {
  * @param {Report} report
  * @param {'top' | 'bottom'} place
  */
-function pageLinks({ path, state, group, total, offset }, place) {
+function pageLinks({ path, state, jobName, group, total, offset }, place) {
   /** @type {(text: string, to: number) => Child} */
   const link = (text, to) =>
     element(
       'a',
       {
-        href: address('queue', { path, state, group, offset: to }),
+        href: address('queue', { path, state, name: jobName, group, offset: to }),
         'data-key': `${text} ${place}`,
       },
       text,

@@ -230,6 +230,63 @@ inChromium(
   },
 )
 
+inChromium(
+  'in Chromium names stay text, and a bulk action changes only the jobs that the name filter shows',
+  async (t) => {
+    const zk = await (await world(t, { size: 1 })).join(1)
+    const queue = new Queue(zk, '/mails')
+    const odd = '<img src=x onerror=hit()> '
+    const shown = JSON.stringify(odd)
+    for (const name of [odd, 'welcome', undefined]) {
+      await queue.put('', { name })
+      await (await queue.takeLocked()).bury(new Error('no'))
+    }
+    for (const name of ['welcome', 'welcom', undefined]) await queue.put('', { name })
+    for (let count = 0; count < 26; count += 1) await queue.put('', { name: odd })
+    for (const name of [odd, 'welcome'])
+      await queue.schedule(`${name.length}`, { every: 3_600_000 }, '', { name })
+    const { page } = await openConsole(t, zk, 'queue?path=/mails&state=waiting')
+    const shows = (selector: string, text: string) =>
+      page.until(
+        `[...document.querySelectorAll('${selector}')].some((one) => one.textContent.includes(${JSON.stringify(text)}))`,
+      )
+    const press = (text: string, selector = 'button') =>
+      page.until(
+        `[...document.querySelectorAll('${selector}')].some((one) => one.textContent.startsWith('${text}') && !one.closest('[inert]') && (one.click(), true))`,
+      )
+    const texts = () =>
+      page.until(`[...document.querySelectorAll('.items bdi')].map((one) => one.textContent)`)
+    await shows('h2', '29 waiting items')
+    t.like(await texts(), ['welcome', 'welcom', shown])
+
+    await page.until(
+      `document.querySelector('[aria-label*=name]').value = ${JSON.stringify(shown)}`,
+    )
+    await press('Filter')
+    await press('Next', '#content:has(h2 bdi) a')
+    await shows('h2', `26–26 of 26 waiting items named ${shown}`)
+    await press('Delete these')
+    await shows('dialog', `only items named ${shown}`)
+    await press('Delete 26')
+    await shows('.empty', `No item named ${shown} is waiting`)
+    t.like(await queue.counts(), { waiting: 3, dead: 3 })
+
+    await press('Dead', '.tabs a')
+    await shows('h2', '1 dead letter named')
+    await press('Retry these', '.errors li button')
+    await press('Retry 1')
+    await shows('.empty', 'is dead')
+    t.like(await queue.deadLetters(), [{ name: 'welcome' }, { name: undefined }])
+
+    await press('Schedules', '.tabs a')
+    await shows('h2', '1 schedule named')
+    t.deepEqual(await texts(), [`${odd.length}`, shown])
+    await page.until('location.hash = "#search?text=welcom"')
+    await shows('.matches a', '/mails#')
+    t.deepEqual(page.problems, [])
+  },
+)
+
 /** Opens a console with long names and with problems. `show` opens one of the `views`. */
 async function troubledConsole(t: ExecutionContext) {
   const ensemble = await world(t, { size: 1 })
@@ -244,7 +301,7 @@ async function troubledConsole(t: ExecutionContext) {
   const queue = shared.queue(long)
   queue.work((value) => value === 'good' || fail(), { attempts: 1, keepCompleted: { count: 5 } })
   for (const value of ['good', 'bad']) await queue.put(value, { id: `${value}_${long}` })
-  await queue.put('later', { delay: 3_600_000, key: long })
+  await queue.put('later', { delay: 3_600_000, key: long, name: long })
   await queue.schedule(long, { every: 3_600_000 }, 'good')
   await shared.store(long).set(long, 1)
   await shared.limit(long, { limit: 3, interval: 600_000 }).consume(long)
@@ -260,6 +317,7 @@ async function troubledConsole(t: ExecutionContext) {
     `recipes?path=/${long}`,
     'queue?path=/queues/mails',
     ...states.map((state) => `queue?path=${queue.path}&state=${state}`),
+    `queue?path=${queue.path}&state=delayed&name=${long}`,
     'ensemble',
     'znodes',
     `znodes?path=${queue.path}`,
