@@ -78,17 +78,20 @@ export function spansOf(tracer: Tracer): () => void {
 export function jobSpansOf(tracer: Tracer): () => void {
   if (context.with(ROOT_CONTEXT, () => storage.getStore()) === undefined)
     throw new Error("start OpenTelemetry's SDK with the contextManager of this file first")
-  const stopPuts = traceCalls<PutContext>('vivarium:put', ({ queue, id, carrier }) => {
-    const attributes = attributesOf({ queue, id })
+  const stopPuts = traceCalls<PutContext>('vivarium:put', ({ queue, id, name, carrier }) => {
+    const attributes = attributesOf({ queue, id, name })
     const span = tracer.startSpan('vivarium put', { kind: SpanKind.PRODUCER, attributes })
     propagation.inject(trace.setSpan(context.active(), span), carrier)
     return span
   })
   // The channel enters the bound storage before it calls the subscribers and the job.
   const { start } = tracingChannel<Context, JobContext>('vivarium:job')
-  start.bindStore(storage, ({ queue, id, attempt, carrier }) => {
+  start.bindStore(storage, ({ queue, id, name, attempt, carrier }) => {
     const parent = propagation.extract(ROOT_CONTEXT, carrier)
-    const options = { kind: SpanKind.CONSUMER, attributes: attributesOf({ queue, id, attempt }) }
+    const options = {
+      kind: SpanKind.CONSUMER,
+      attributes: attributesOf({ queue, id, name, attempt }),
+    }
     return trace.setSpan(parent, tracer.startSpan('vivarium job', options, parent))
   })
   const stopJobs = traceCalls<JobContext>('vivarium:job', () => trace.getActiveSpan())

@@ -21,6 +21,8 @@ export interface PutContext {
   readonly id: string | undefined
   /** The item's `key`, or `undefined` if it has none. */
   readonly key: string | undefined
+  /** The item's `name`, or `undefined` if it has none. */
+  readonly name: string | undefined
   /**
    * Propagates a trace context. What subscribers write here at the `start` of a put is stored with
    * the item, and each attempt of the job gets it back, in any process. A field that would take its

@@ -52,6 +52,8 @@ export interface ErrorContext {
    * as text.
    */
   readonly key?: string
+  /** For a failed job of a queue: the item's `name`, if it has one. */
+  readonly jobName?: string
 }
 
 export interface Service {

@@ -1,5 +1,7 @@
 // A worker takes the jobs whose names it knows, and leaves the others.
 import test from 'ava'
+import { open } from '../../../lib/index.js'
+import type { ErrorContext } from '../../../lib/index.js'
 import { services, withVoters } from './support.js'
 
 const inBoth = withVoters(1)
@@ -89,6 +91,19 @@ test('work refuses an object without functions', async (t) => {
   t.throws(() => queue.work({}), { code: 'BAD_ARGUMENTS', message: /a function for each name/ })
   // @ts-expect-error -- no function
   t.throws(() => queue.work({ a: 1 }), { code: 'BAD_ARGUMENTS', message: /job .a. must be a f/ })
+})
+
+test('onError gets the name of a failed job, and that of its queue', async (t) => {
+  const { world, zk } = await services(t, 'replicas', { size: 1 })
+  const contexts: ErrorContext[] = []
+  const shared = await open({ session: zk, onError: (_, context) => contexts.push(context) })
+  const queue = shared.queue('q')
+  await queue.put(1, { name: 'a' })
+  await queue.put(2)
+  queue.work(() => Promise.reject(new Error('no')), { attempts: 1 })
+  await world.until(() => contexts.length === 2)
+  const context = { kind: 'queue', name: 'q', attempt: 1 }
+  t.deepEqual(contexts, [{ ...context, jobName: 'a' }, context])
 })
 
 test('the name decides the types of the value and the result', async (t) => {

@@ -85,6 +85,16 @@ for (const kind of ['replicas', 'clients'] as const) {
   })
 }
 
+test.serial('the spans of a put and of its job have the name of the job', async (t) => {
+  const { world, one } = await services(t, 'replicas')
+  t.teardown(jobSpansOf(tracer))
+  await one.queue('mails').add(1, { name: 'welcome' })
+  one.queue('mails').work(() => undefined)
+  await world.until(() => named('vivarium job').length === 1)
+  for (const name of ['vivarium put', 'vivarium job'])
+    t.is(named(name)[0]?.attributes['vivarium.name'], 'welcome', name)
+})
+
 test.serial('each run of a schedule begins a trace, and is active in its job', async (t) => {
   const { world, one, errors } = await services(t, 'replicas')
   await inSpan('start', () => {

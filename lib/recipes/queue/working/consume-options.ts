@@ -12,7 +12,7 @@ import { checkCount, retryRules } from '../options/retry-options.js'
 import type { RetryDelay, RetryOptions } from '../options/retry-options.js'
 import type { Consumer } from './job-call.js'
 import type { JobRate } from './job-throttle.js'
-import { idAndKeyOf } from './queue-item.js'
+import { errorFieldsOf } from './queue-item.js'
 import type { AttemptListener, QueueItem } from './queue-item.js'
 import type { WorkPlan } from './worker.js'
 
@@ -124,6 +124,6 @@ function warnOfFailure(error: unknown, item: QueueItem<Coordinator>): void {
     kind: 'queue',
     name: item.queue,
     attempt: item.attempt,
-    ...idAndKeyOf(item),
+    ...errorFieldsOf(item),
   })
 }

@@ -28,7 +28,8 @@ export function callJob(job: JobFunction, attempt: Attempt, item: Item): unknown
   const { session, path } = attempt.holder.queue
   const queue = session.scope.toTreePath(path)
   const carrier = { ...attempt.options?.carrier }
-  const context = { queue, id: item.id, key: item.key, attempt: item.attempt, carrier }
+  const { id, key, name } = item
+  const context = { queue, id, key, name, attempt: item.attempt, carrier }
   return trace('job', context, async () => callInTime(job, attempt, item))
 }
 

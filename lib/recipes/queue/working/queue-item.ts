@@ -226,9 +226,17 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
   }
 }
 
-/** Returns the item's id and key, without those that it lacks. */
-export function idAndKeyOf({ id, key }: QueueItem<Coordinator>): { id?: string; key?: string } {
-  return { ...(id !== undefined && { id }), ...(key !== undefined && { key }) }
+/** Returns the item's id, key and name for an `ErrorContext`, without those that it lacks. */
+export function errorFieldsOf({ id, key, name }: QueueItem<Coordinator>): {
+  id?: string
+  key?: string
+  jobName?: string
+} {
+  return {
+    ...(id !== undefined && { id }),
+    ...(key !== undefined && { key }),
+    ...(name !== undefined && { jobName: name }),
+  }
 }
 
 function progressText(value: unknown): string {

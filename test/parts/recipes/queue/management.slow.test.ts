@@ -234,6 +234,21 @@ test.serial('a carrier travels from the channel of a put to that of its job', as
   ])
 })
 
+test.serial('the channels of a put and of its job have the name of the job', async (t) => {
+  const { world, other } = await simulated(t)
+  const names: unknown[] = []
+  const onStart = (context: unknown) => names.push((context as JobContext).name)
+  for (const { start } of [tracingChannel('vivarium:put'), tracingChannel('vivarium:job')]) {
+    start.subscribe(onStart)
+    t.teardown(() => start.unsubscribe(onStart))
+  }
+  const queue = new Queue(other, '/jobs')
+  await queue.put('', { name: 'welcome' })
+  void queue.consume(() => undefined)
+  await world.advance(1000)
+  t.deepEqual(names, ['welcome', 'welcome'])
+})
+
 inBoth(
   'an item that is replaced in each run waits for no retry, and inherits no deaths',
   async (t, { world, queue, worker, zk }) => {
