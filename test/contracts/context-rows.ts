@@ -349,6 +349,10 @@ export const VIRTUAL_ROWS: readonly Row<VirtualScene>[] = [
       ),
     calls: 3,
   },
+  {
+    of: 'SharedStore.getOrLoad',
+    give: ({ shared }, name, load) => shared.store('one').getOrLoad(name, () => load() ?? 1),
+  },
 
   // Validators and the events of recipes
   {

@@ -7,7 +7,7 @@ import { parentOf } from '../../core/protocol/path.js'
 import { decodeCommands } from '../../recipes/store/key-commands.js'
 import type { StoredCommands } from '../../recipes/store/key-commands.js'
 import { KeyTable, versionOf } from '../../recipes/store/key-table.js'
-import type { KeyFields } from '../../recipes/store/key-table.js'
+import type { TableFields } from '../../recipes/store/key-table.js'
 import { checkpointPath, checkpointText } from '../../recipes/log/log-znodes.js'
 import type { LogKind } from '../../recipes/log/log-znodes.js'
 import { replay } from './log-replay.js'
@@ -23,6 +23,7 @@ export interface KeysZnode {
 
 /**
  * Returns the parts of the checkpoint, and then its head. A set without keys needs no znodes.
+ * Claims are left out, because their loaders do not move with the data.
  *
  * @param znodes All batches and checkpoints of one kind below one parent; at least one.
  * @throws ZooKeeperError BAD_DATA if a znode has another format.
@@ -30,9 +31,9 @@ export interface KeysZnode {
 export function checkpointOf(kind: LogKind, znodes: readonly LogZnode[]): KeysZnode[] {
   const keySet = { kind, path: parentOf(znodes[0]!.path) }
   const table = new KeyTable()
-  const position = replay<KeyFields, StoredCommands>(znodes, {
+  const position = replay<TableFields, StoredCommands>(znodes, {
     onHead: ({ time, shiftMs }) => void Object.assign(table, { time, shiftMs }),
-    onRow: (row) => table.load(row[0], row[1], row[3] ?? Infinity, row[2]),
+    onRow: (row) => table.loadFields(row),
     onBatch: ({ commands, seen }, wall, at) =>
       void table.apply(decodeCommands(commands), wall, versionOf(at, seen)),
   })

@@ -3,10 +3,11 @@
  * memory a command has named fields. In a batch it is a `Tuple`, or a part of a `Run`.
  */
 import { unreachable } from '../../core/base/assert.js'
+import type { ReleaseReason } from './key-claims.js'
 
 /**
  * The version that the key must have; `null` if the key must be absent, 0 for an unconditional
- * write.
+ * write. A `set` can name a loader instead, which must have a claim on the key (key-claims.ts).
  */
 export type Condition = string | null | 0
 
@@ -63,6 +64,32 @@ export interface BlockCommand {
   readonly ttlMs: number
 }
 
+/** Asks for the right to load a key that has no value. */
+interface ClaimCommand {
+  readonly kind: 'claim'
+  readonly key: string
+  readonly loader: string
+  readonly holdMs: number
+  /** The version of a value that the loader cannot use, and that counts as absent. */
+  readonly version: string | null
+}
+
+/** The commands of key-claims.ts. */
+type LoaderCommand =
+  | ClaimCommand
+  | {
+      readonly kind: 'renew'
+      readonly key: string
+      readonly loader: string
+      readonly holdMs: number
+    }
+  | {
+      readonly kind: 'release'
+      readonly key: string
+      readonly loader: string
+      readonly reason: ReleaseReason
+    }
+
 /** A `ttlMs` of 0 means no expiry. */
 export type Command =
   | SetCommand
@@ -70,6 +97,7 @@ export type Command =
   | TakeCommand
   | EvictCommand
   | BlockCommand
+  | LoaderCommand
   | { readonly kind: 'touch'; readonly key: string; readonly ttlMs: number }
   | { readonly kind: 'delete'; readonly key: string; readonly condition: Condition }
   | { readonly kind: 'clear'; readonly key: '' }
@@ -141,6 +169,12 @@ function tupleOf(command: Command): Tuple {
       return [kind, key, command.count]
     case 'evict':
       return [kind, key, command.maxKeys]
+    case 'claim':
+      return [kind, key, command.loader, command.holdMs, command.version]
+    case 'renew':
+      return [kind, key, command.loader, command.holdMs]
+    case 'release':
+      return [kind, key, command.loader, command.reason]
     default:
       return unreachable(kind)
   }
@@ -175,6 +209,14 @@ function commandOf(item: Tuple | Run, key: string, value: unknown): Command {
       return { kind, key, count: value as number }
     case 'evict':
       return { kind, key: '', maxKeys: value as number }
+    case 'claim': {
+      const version = item[4] as string | null
+      return { kind, key, loader: value as string, holdMs: first, version }
+    }
+    case 'renew':
+      return { kind, key, loader: value as string, holdMs: first }
+    case 'release':
+      return { kind, key, loader: value as string, reason: item[3] as ReleaseReason }
     default:
       throw new TypeError(`no command is named ${JSON.stringify(kind)}`)
   }

@@ -111,7 +111,7 @@ export class KeyWrites extends LogWrites<Write, Result> {
   /** Deletions free space, so they are retried with the reserve of a full state. */
   protected async onNoSpace(calls: readonly Write[], error: unknown): Promise<void> {
     const isDeletion = ({ command: { kind } }: Write): boolean =>
-      kind === 'delete' || kind === 'clear'
+      kind === 'delete' || kind === 'clear' || kind === 'release'
     const deletions = calls.filter(isDeletion)
     this.refuse(
       calls.filter((call) => !isDeletion(call)),

@@ -63,6 +63,9 @@ function stores(state: 'permanent' | 'expiring' | 'expired' | 'full cache'): Sce
       await one(`${owner}.delete`, () => calls.delete(owner))
       if (owner === 'Store') await one('SharedStore.onChange', () => named.onChange(listener))
     }
+    await one('SharedStore.getOrLoad', () =>
+      Promise.all([key, 'loaded'].map((k) => named.getOrLoad(k, () => VALUE))),
+    )
     await all('Store.{values,[Symbol.iterator]}', () => [...store.values(), ...store])
     await all('Store.clear', () => store.clear())
     if (state !== 'permanent') return

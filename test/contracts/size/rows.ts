@@ -229,7 +229,7 @@ function scheduleRow(part: Part): SizeRow {
 function storeRow(
   api: 'Store' | 'SharedStore',
   part: Exclude<Part, 'id'>,
-  write: 'set' | 'update' | 'add',
+  write: 'set' | 'update' | 'add' | 'getOrLoad',
 ): SizeRow {
   const storeOf = async ({ zk, shared, name, path }: Place, text: string) =>
     api === 'Store'
@@ -239,6 +239,7 @@ function storeRow(
   const accept: Step = async (place, text) => {
     const [store, { key, value }] = [await storeOf(place, text), entryOf(text)]
     if (write === 'add') await store.add(key, 1)
+    else if (write === 'getOrLoad' && 'getOrLoad' in store) await store.getOrLoad(key, () => value)
     else await (write === 'set' ? store.set(key, value) : store.update(key, () => value))
   }
   return {
@@ -465,6 +466,7 @@ export const ROWS: Readonly<Record<string, SizeRow>> = {
   'Store.constructor: path': storeRow('Store', 'name', 'set'),
   'SharedStore.set: value': storeRow('SharedStore', 'value', 'set'),
   'SharedStore.update: key': storeRow('SharedStore', 'key', 'update'),
+  'SharedStore.getOrLoad: key': storeRow('SharedStore', 'key', 'getOrLoad'),
   'SharedStore.add: key': storeRow('SharedStore', 'key', 'add'),
   'Shared.store: name': storeRow('SharedStore', 'name', 'set'),
   'RateLimiter.consume: key': limitRow(({ zk, path }) =>

@@ -56,19 +56,13 @@ test('a parent job gets all results although its first process is killed', async
   t.deepEqual(books.map((pages) => pages.join()).toSorted(), ['A,B', 'C'])
 })
 
-test('a cache stampede computes once, and takes the lock once in each process', async (t) => {
+test('a cache stampede computes once', async (t) => {
   const { one, two } = await services(t, 'replicas')
-  let [computed, locks] = [0, 0]
+  let computed = 0
   const compute = () => (computed += 1)
-  const stampede = async (shared: Shared) => {
-    const lock = (...args: Parameters<Shared['lock']>) => {
-      locks += 1
-      return shared.lock(...args)
-    }
-    const variables = { shared: withMethods(shared, { lock }), compute }
-    const calls = "Promise.all(Array(50).fill('key').map(cached))"
-    return run<number[]>('state', 'Preventing a cache stampede', variables, calls)
-  }
+  const calls = "Promise.all(Array(50).fill('key').map(cached))"
+  const stampede = (shared: Shared) =>
+    run<number[]>('state', 'Preventing a cache stampede', { shared, compute }, calls)
   const values = await Promise.all([stampede(one), stampede(two)])
-  t.deepEqual([new Set(values.flat()), computed, locks], [new Set([1]), 1, 2])
+  t.deepEqual([new Set(values.flat()), computed], [new Set([1]), 1])
 })

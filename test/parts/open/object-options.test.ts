@@ -156,6 +156,7 @@ test('each method of an object of open passes on its signal', async (t) => {
     [shared.store('s'), 'get has entry delete', 'k'],
     [shared.store('expiring', { ttl: 1000 }), 'touch', 'k'],
     [shared.store('s'), 'set add', 'k', 1],
+    [shared.store('s'), 'getOrLoad', 'k', () => 1],
     [shared.store('s', { consistency: 'local' }), 'get', 'k'],
     [shared.limit('l', { limit: 1, interval: 1 }), 'peek reset', 'k'],
     [shared.limit('l'), 'consume refund', 'k', 1],

@@ -2,6 +2,7 @@
 import test from 'ava'
 import { decodeCommands, encodeCommands } from '../../../../lib/recipes/store/key-commands.js'
 import { RateLimiter, Store } from '../../../../lib/recipes/index.js'
+import { KeyTable } from '../../../../lib/recipes/store/key-table.js'
 import { namesIn, scene } from '../support.js'
 
 test('each command keeps its stored format', async (t) => {
@@ -31,4 +32,23 @@ test('each command keeps its stored format', async (t) => {
     t.is(data.toString().split('"commands":')[1], `${text}}`)
     t.is(JSON.stringify(encodeCommands(decodeCommands(JSON.parse(text) as never))), text)
   }
+})
+
+test('the commands of a loader, and its claim, keep their stored format', (t) => {
+  const stored = [
+    ['claim', ['a', 'b', 'c'], [':1', ':2', ':3'], 50, null],
+    ['renew', 'a', ':1', 70],
+    ['release', 'b', ':2', 'nothing'],
+    ['set', 'c', 4, 0, 0, ':3'],
+    ['claim', 'c', ':4', 50, 'other'],
+    ['claim', 'a', ':5', 50, null],
+  ] as const
+  const commands = decodeCommands(stored)
+  t.deepEqual(encodeCommands(commands), stored)
+  const table = new KeyTable()
+  t.deepEqual(table.apply(commands, 1000, 'v'), [true, true, true, true, true, true, false, 70])
+  t.is(
+    JSON.stringify([...table.snapshot().rows]),
+    '[["a",[":1"],1070,301000,"claim"],["c",4,"v",null]]',
+  )
 })
