@@ -12,10 +12,11 @@ import { INTERRUPTED, SESSION_ENDED, ignore, ignoring } from '../../app/api/igno
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { heapBudget, stateBytesOf } from '../common/budgets.js'
 import { perPath } from '../common/per-path.js'
-import { fetchChildren, fetchStat } from '../common/reads.js'
+import { fetchChildren, fetchStat, fetchZnode } from '../common/reads.js'
 import { sleep } from '../common/wait-for.js'
 import { CHECK_MS, UNREADABLE } from '../log/log-copy.js'
-import { parseZnodeName } from '../log/log-znodes.js'
+import { asLogData, parseLogData, parseZnodeName } from '../log/log-znodes.js'
+import type { CheckpointHead } from '../log/log-znodes.js'
 import { OpenQueue } from './stored/open-queue.js'
 import { QueueSpaces } from './stored/queue-space.js'
 import { resultBytesMaxOf } from './stored/result-eviction.js'
@@ -122,7 +123,7 @@ function localQueuesOf({ scope }: Coordinator): string[] {
 }
 
 async function sweep(session: Coordinator, list: () => Promise<readonly string[]>): Promise<never> {
-  const ignored = ignoring('look for unused queues', 'NO_AUTH', INTERRUPTED)
+  const ignored = ignoring('look for unused queues', 'NO_AUTH', 'BAD_DATA', INTERRUPTED)
   for (let before = new Map<string, Sighting>(); ;) {
     await sleep(session, PASS_MS)
     const found = new Map<string, Sighting>()
@@ -146,17 +147,40 @@ async function sight(
   const stat = await fetchStat(session, log)
   if (stat === null || stat.numChildren > LOG_ZNODES_MAX) return undefined
   const passes = last?.[0] === stat.pzxid ? last[1] + 1 : 1
-  if (passes === 2 && (await mayBeEmpty(session, log))) OpenQueue.of(session, path)
-  return [stat.pzxid, passes]
+  if (passes !== 2) return [stat.pzxid, passes]
+  const names = await fetchChildren(session, log)
+  const isEmpty = await hasOnlyReplies(session, log, names)
+  if (isEmpty || (await mayBeEmpty(session, log, names))) OpenQueue.of(session, path)
+  // A reply may be needed for longer than the queue stays open, so its passes begin again.
+  return isEmpty ? undefined : [stat.pzxid, passes]
 }
 
-async function mayBeEmpty(session: Coordinator, log: string): Promise<boolean> {
-  const names = await fetchChildren(session, log)
-  // A store or a rate limiter may be named `log` too.
-  const hasBatch = names
-    .map(parseZnodeName)
-    .some((one) => one?.kind === 'queue' && one.role === 'batch')
-  if (!hasBatch) return false
+/** True for a checkpoint without rows. It stays for a writer that may still need its results. */
+async function hasOnlyReplies(
+  session: Coordinator,
+  log: string,
+  names: readonly string[],
+): Promise<boolean> {
+  const head = names.map(parseZnodeName).find((one) => one?.kind === 'queue' && one.role === 'head')
+  if (head === undefined || names.some(isQueueBatch)) return false
+  const path = joinPath(log, head.name)
+  const found = await fetchZnode(session, path)
+  if (!found) return false
+  return asLogData(path, () => (parseLogData(String(found.data)) as CheckpointHead).keys === 0)
+}
+
+/** A store or a rate limiter may be named `log` too. */
+function isQueueBatch(name: string): boolean {
+  const parsed = parseZnodeName(name)
+  return parsed?.kind === 'queue' && parsed.role === 'batch'
+}
+
+async function mayBeEmpty(
+  session: Coordinator,
+  log: string,
+  names: readonly string[],
+): Promise<boolean> {
+  if (!names.some(isQueueBatch)) return false
   const stats = await Promise.all(names.map((name) => fetchStat(session, joinPath(log, name))))
   return stats.reduce((sum, stat) => sum + (stat?.dataLength ?? 0), 0) <= LOG_BYTES_MAX
 }

@@ -51,3 +51,12 @@ test('the sweep does not take the parent of a store named log for a queue', asyn
   await world.advance(70_000)
   t.deepEqual(namesIn(other, '/app/items'), ['item-1-0000000007'])
 })
+
+test('a checkpoint without jobs is swept when the reply in it is no longer needed', async (t) => {
+  const { world, client, machine, other } = await simulated(t, { size: 1, sessionTimeout: 40_000 })
+  await queueOf(client).put('a')
+  machine.kill()
+  await queueOf(other).take()
+  await world.advance(150_000)
+  t.deepEqual(leftoversIn(other), [])
+})
