@@ -29,6 +29,7 @@ export type Change =
       readonly result: Result
     }
   | { readonly kind: 'cancel' | 'runNow'; readonly id: string; readonly result: Result }
+  | { readonly kind: 'await'; readonly id: string }
   | { readonly kind: 'pause'; readonly duration: number | undefined }
   /** `trim` stands for the removal of one completed job. */
   | { readonly kind: 'resume' | 'trim' }
@@ -176,6 +177,8 @@ function changesOf(
     case 'cancel':
     case 'runNow':
       return [{ kind: command[0], id: String(command[1]), result }]
+    case 'await':
+      return [{ kind: 'await', id: command[1] }]
     case 'pause':
       // A pause of 0 ms only reads the leader's clock.
       return command[1] === 0 ? [] : [{ kind: 'pause', duration: command[1] ?? undefined }]
@@ -184,7 +187,7 @@ function changesOf(
     case 'leave':
       return [{ kind: 'leave', owner: command[1] }]
     case 'complete': {
-      const kept = keptIn(command[5] === undefined ? payload : Buffer.from(command[5]))
+      const kept = keptIn(typeof command[5] === 'string' ? Buffer.from(command[5]) : payload)
       return [{ kind: 'complete', ...inRun(command[2], command[3]), kept, result }]
     }
     case 'fail':

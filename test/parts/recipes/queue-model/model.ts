@@ -11,6 +11,7 @@
 const DEFAULT_PRIORITY = 100
 const RETRY_DELAY_MS_MAX = 3_600_000
 const KEPT_MS_MIN = 1000
+export const AWAITED_MS = 60_000
 
 export type State = 'waiting' | 'running' | 'delayed'
 export type AnyState = State | 'dead' | 'completed'
@@ -89,6 +90,8 @@ export interface Item {
   readonly isRepeat: boolean
   /** The newest value that the present attempt has stored. */
   readonly progress: string | undefined
+  /** True if a call has waited for its result. A completed job is then kept only for a while. */
+  readonly isAwaited: boolean
   /** Set for a completed job. */
   readonly completion?: Completion
 }
@@ -164,6 +167,8 @@ export class QueueModel {
       this.completed = this.completed.map(shift)
       this.pausedUntil -= stepMs
     }
+    const hasExpired = (job: Item): boolean => job.isAwaited && job.dueAt + AWAITED_MS <= now
+    for (const job of this.completed.filter(hasExpired)) this.remove(job)
     const due = this.items.filter(({ delayedBy, dueAt }) => delayedBy && dueAt <= now)
     for (const item of due.sort(compareDelays)) this.endDelay(item)
   }
@@ -221,6 +226,12 @@ export class QueueModel {
   endDelay(item: Item): void {
     if (item.delayedBy !== undefined) this.#moveToEnd(item, 0, undefined)
     else this.#change(item, { dueAt: -Infinity, awaitsRetry: false })
+  }
+
+  /** A call of `result` begins to wait. */
+  markAwaited(id: string): Item | undefined {
+    const item = this.withId(id)
+    return item?.isAwaited === false ? this.#change(item, { isAwaited: true }) : item
   }
 
   // The calls that read.
@@ -357,12 +368,15 @@ export class QueueModel {
     this.#change(item, { progress })
   }
 
-  /** @param completion `undefined` without `keepCompleted`, and after `item.done()`. */
-  done(item: Item, completion?: Completion): void {
+  /**
+   * @param completion `undefined` if nothing is kept.
+   * @param isAwaited True if it is kept only for the calls that wait.
+   */
+  done(item: Item, completion?: Completion, isAwaited = false): void {
     this.remove(item)
     if (completion === undefined) return
     const { progress } = completion
-    const job = { ...item, ...NO_ATTEMPTS, dueAt: this.now, progress, completion }
+    const job = { ...item, ...NO_ATTEMPTS, dueAt: this.now, progress, completion, isAwaited }
     this.completed = [...this.completed, job]
   }
 
@@ -410,7 +424,14 @@ export class QueueModel {
   #add(given: Pick<Item, 'data' | 'id' | 'key' | 'priority' | 'attempts' | 'retryDelay'>): Item {
     const number = (this.#count += 1)
     const times = { delayedBy: undefined, dueAt: -Infinity, createdAt: this.now }
-    const item: Item = { ...given, ...NO_ATTEMPTS, ...times, number, place: number }
+    const item: Item = {
+      ...given,
+      ...NO_ATTEMPTS,
+      ...times,
+      number,
+      place: number,
+      isAwaited: false,
+    }
     this.items = [...this.items, item]
     return item
   }

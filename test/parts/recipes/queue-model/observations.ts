@@ -105,7 +105,8 @@ function resultProblem(calls: readonly Call[], runs: readonly Run[]): string | u
     if (call.name !== 'result' || typeof call.result !== 'object') continue
     const { value } = call.result as { value: unknown }
     const run = runs.find(
-      ({ id, returned }) => id === call.id && returned && returned.result === value,
+      ({ id, ending, returned }) =>
+        id === call.id && ending === 'done' && returned?.result === value,
     )
     if (run === undefined) return `no job with the id ${call.id} has returned ${show(value)}`
     if (value === undefined) continue

@@ -101,21 +101,30 @@ export class Outcomes {
     const hasSucceeded = ({ data, ending, endedAt, attempt }: Run): boolean =>
       data === item.data && ending === 'done' && endedAt <= this.#at && attempt > item.failures
     const runs = (holder ? [holder] : [...this.#attempts.keys()]).filter(hasSucceeded)
-    const completions = runs.map((run) => this.#completionOf(run, this.#model.now))
+    const completions = runs.map((run) => this.#completionOf(run, item))
     const at = completions.findLastIndex((completion) => textOf(completion) === textOf(kept))
     ensure(
       at >= 0,
       () =>
         `completion: ${item.data} has stored ${show(kept)}, but the model has ${show(completions)}`,
     )
-    this.#model.done(item, completions[at])
+    this.#model.done(item, completions[at], !isKept(runs[at]!))
   }
 
-  #completionOf(run: Run, completedAt: number): Completion | undefined {
-    const { consumer, returned, reports, attempt } = run
-    if (consumer.keepCompleted === undefined || returned === undefined) return undefined
-    const times = { startedAt: this.#attempts.get(run)!.lockedAt, completedAt }
-    return { ...returned, progress: reports.at(-1)?.value, attempts: attempt, ...times }
+  #completionOf(run: Run, { isAwaited }: Item): Completion | undefined {
+    const { returned, reports, attempt } = run
+    if (!isKept(run) && !isAwaited) return undefined
+    const times = { startedAt: this.#attempts.get(run)!.lockedAt, completedAt: this.#model.now }
+    const progress = returned && reports.at(-1)?.value
+    return { result: returned?.result, progress, attempts: attempt, ...times }
+  }
+
+  markAwaited(id: string, caller: number | undefined): void {
+    const calls = [...this.#firsts.keys()].filter(
+      (call) => call.name === 'result' && call.id === id && call.caller === (caller ?? call.caller),
+    )
+    ensure(calls.length > 0, () => `result: no call has waited for ${id}`)
+    this.#model.markAwaited(id)
   }
 
   /** A worker of that session removes the oldest completed job. */
@@ -252,6 +261,11 @@ export class Outcomes {
     const endedAt = run?.overranUntil ?? run?.endedAt ?? 0
     ensure(endedAt <= this.#at, () => `${data} was unlocked while its function runs`)
   }
+}
+
+/** `item.done()` keeps nothing. */
+function isKept({ consumer, returned }: Run): boolean {
+  return consumer.keepCompleted !== undefined && returned !== undefined
 }
 
 /** A cancelled job cannot notice its timeout, because its signal is aborted already. */

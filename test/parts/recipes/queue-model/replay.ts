@@ -179,6 +179,8 @@ class Replay {
       case 'cancel':
       case 'runNow':
         return this.#changeById(change)
+      case 'await':
+        return this.#outcomes.markAwaited(change.id, this.#caller)
       case 'pause':
       case 'resume': {
         const duration = change.kind === 'pause' ? change.duration : undefined
@@ -316,6 +318,8 @@ class Replay {
     const model = this.#model
     const { data, kind } = change
     const item = [...model.items, ...model.cancelled].find((one) => one.data === data)
+    if (change.kind === 'complete' && change.result === 'awaited')
+      return ensure(item?.isAwaited && !change.kept, () => `${data} needs no result, or has one`)
     if (item?.holder?.run !== change.run) {
       // A success may count after its run was lost.
       if (change.kind !== 'complete' || change.result === false) return

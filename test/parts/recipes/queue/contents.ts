@@ -24,6 +24,7 @@ export function contentsOf(table: JobTable): string {
       crashes,
       crash,
       retryDelayMs,
+      isAwaited: job.isAwaited,
     }
     const found = job.id === undefined ? undefined : table.find(job.id)?.number
     return { ...fields, previous: previous?.number, next: next?.number, found }
@@ -33,6 +34,7 @@ export function contentsOf(table: JobTable): string {
     running: numbersOf(table.running).sort((left, right) => left - right),
     dead: numbersOf(table.dead),
     completed: numbersOf(table.completed),
+    awaited: numbersOf(table.awaited),
     segments: [...table.segments.values()],
     totals: [bytes, completedBytes, String(pausedUntil && pausedUntil - time)],
     head: table.rows.size > 0 && [time - shiftMs, lastNumber],
