@@ -105,7 +105,8 @@ class OutcomeWatch implements QueueListener {
         .read(some.map(([, note]) => note))
         .catch(ignoring('read the outcomes of jobs', 'NO_AUTH', INTERRUPTED))
       for (const [at, [outcome]] of some.entries())
-        await this.#receiver.onOutcome(outcome, parseNote(notes?.[at]))
+        if (!this.#ending.signal.aborted)
+          await this.#receiver.onOutcome(outcome, parseNote(notes?.[at]))
     }
     this.#isDelivering = this.#hasOverflowed = false
   }

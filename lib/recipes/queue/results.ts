@@ -2,7 +2,7 @@
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { onAbort, throwIfAborted } from '../../app/api/abort.js'
 import { describe } from '../../app/api/arguments.js'
-import { handledElsewhere } from '../../app/api/ignored-errors.js'
+import { INTERRUPTED, handledElsewhere, isOneOf } from '../../app/api/ignored-errors.js'
 import { perPath } from '../common/per-path.js'
 import { abortable } from '../common/requests.js'
 import { fetchListed, foundOf } from './listing.js'
@@ -19,20 +19,17 @@ export async function awaitResult(
 ): Promise<unknown> {
   const { writes } = queue
   let number = 0
-  const mark = (): void =>
-    void writes.send(['await', id]).then((found) => (number = Number(found)), handledElsewhere)
   // The mark must not wait for the read, because the job may end meanwhile.
   throwIfAborted(signal)
   const known = queue.table
-  if (known === undefined || isUnfinished(known.find(id)) || queue.lastPut?.isOpen === true) mark()
+  if (known === undefined || isUnfinished(known.find(id)) || queue.lastPut?.isOpen === true)
+    writes.send(['await', id]).then((found) => (number = Number(found)), handledElsewhere)
   const ending = queue.read(
     (table) => {
       throwIfAborted(signal)
       // A later call in the mark's batch may have given the id to another job.
       const job = number > 0 ? table.jobs.get(number) : table.find(id)
-      if (job?.id !== id) return undefined
-      if (isUnfinished(job) && !job.isAwaited) mark()
-      return Waits.of(queue).forEnd(job, signal)
+      return job?.id === id ? Waits.of(queue).forEnd(job, signal) : undefined
     },
     { signal },
   )
@@ -102,6 +99,15 @@ class Waits implements QueueListener {
   forEnd(awaited: Job, signal: AbortSignal | undefined): Promise<Found | undefined> {
     const { number, id, createdAt } = awaited
     let known = this.#queue.copy.table
+    let mayMark = true
+    const mark = (): void => {
+      mayMark = false
+      this.#queue.writes.send(['await', id!]).then(
+        () => (mayMark = true),
+        // A mark that was lost with its session is sent again at the next update.
+        (error: unknown) => (mayMark = isOneOf(error, INTERRUPTED)) && this.#changed.add(number),
+      )
+    }
     return new Promise((resolve, reject) => {
       const end = (): void => {
         stopListening?.()
@@ -118,6 +124,7 @@ class Waits implements QueueListener {
           const found = isSame ? foundFor(this.#queue, job) : undefined
           // A long wait must not keep a table that a reload has replaced.
           if (isSame) [known, awaited] = [table, job]
+          if (found && mayMark && isUnfinished(job) && !found.job.isAwaited) mark()
           if (found !== undefined && found.state !== 'dead' && found.state !== 'completed') return
           resolve(found)
           end()

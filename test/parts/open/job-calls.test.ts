@@ -97,6 +97,17 @@ inBoth(test, 'remove takes a job in each state', async (t, { one, two, world }) 
   t.deepEqual(await queue.counts(), EMPTY)
 })
 
+test('remove leaves nothing of a job whose worker is gone', async (t) => {
+  const { one, two, world, zk } = await services(t, 'replicas', { size: 1 })
+  const id = await one.queue('q').add(1)
+  await new Promise<void>((start) => two.queue('q').work(() => (start(), gate().opened)))
+  await two.close()
+  await world.advance(1000)
+  t.true(await one.queue('q').remove(id))
+  await world.advance(140_000)
+  t.is(await zk.exists('/queues/q'), null)
+})
+
 inBoth(test, 'an update reaches later attempts, which keep counting', async (t, { one, world }) => {
   const queue = one.queue<number>('q')
   const seen: number[][] = []
@@ -212,6 +223,34 @@ test('a late call does not get the result of an earlier job with its id', async 
   await queue.add(2, { id: 'a' })
   await world.advance(1000)
   await t.throwsAsync(queue.result('a'), { code: 'NO_RESULT' })
+})
+
+for (const end of ['close', 'drain'] as const)
+  inBoth(test, `a result reaches an unseen call through a ${end}`, async (t, { one, two }) => {
+    const id = await one.queue('q').add(1)
+    const { opened, open: finish } = gate()
+    await new Promise<void>((start) => two.queue('q').work(() => (start(), opened.then(() => 2))))
+    const result = one.queue('q').result(id)
+    // This sends the mark ahead of the completion.
+    two
+      .queue('q')
+      .result(id)
+      .catch(() => undefined)
+    finish()
+    for (let ticks = 0; ticks < 50; ticks++) await Promise.resolve()
+    await two[end]()
+    t.is(await result, 2)
+  })
+
+test('a call marks its job again if its session has lost the mark', async (t) => {
+  const { one, two, world, expire } = await services(t, 'clients', { size: 1 })
+  const id = await two.queue('q').add(1)
+  await one.queue('q').counts()
+  const result = one.queue('q').result(id)
+  await expire(one)
+  await world.advance(3000)
+  two.queue('q').work(() => 2)
+  t.is(await result, 2)
 })
 
 test('a kept result does not expire because a call has waited for it', async (t) => {

@@ -86,6 +86,36 @@ test('a worker does not shorten the backoffs of other names', async (t) => {
   t.like(await all(queue.list('delayed')), [{ attempts: 1 }])
 })
 
+test('a retry does not wait for a worker of its own process', async (t) => {
+  const { one, world } = await services(t, 'replicas', { size: 1 })
+  const queue = one.queue('q')
+  let count = 0
+  await queue.add(0, { name: 'b' })
+  queue.work({ b: () => undefined })
+  await world.advance(500)
+  await queue.addAll(['a', 'a', 'a'].map((name) => ({ name, value: 0 })))
+  queue.work({ a: () => Promise.reject(new Error(`no ${++count}`)) }, { retryDelay: 0 })
+  await world.advance(500)
+  t.is(count, 15)
+})
+
+test('the jobs of another worker do not let repeats starve a first attempt', async (t) => {
+  const { one, world } = await services(t, 'replicas', { size: 1 })
+  const queue = one.queue<string>('q')
+  let hasStarted = false
+  await queue.addAll(['fails', 'waits'].map((value) => ({ name: 'a', value })))
+  await queue.addAll(Array.from({ length: 1000 }, () => ({ name: 'b', value: '' })))
+  const a = async (value: string): Promise<void> => {
+    hasStarted ||= value === 'waits'
+    await world.advance(200)
+    throw new Error('no')
+  }
+  queue.work({ a }, { attempts: 1000, retryDelay: 0 })
+  queue.work({ b: () => world.advance(20) })
+  await world.advance(6000)
+  t.true(hasStarted)
+})
+
 test('work refuses an object without functions', async (t) => {
   const queue = (await services(t, 'replicas', { size: 1 })).one.queue('q')
   t.throws(() => queue.work({}), { code: 'BAD_ARGUMENTS', message: /a function for each name/ })

@@ -76,3 +76,15 @@ test('listeners run in order, report their errors, and can be removed', async (t
   t.throws(() => queue.on('active', slow), { code: 'BAD_ARGUMENTS' })
   await one.drain()
 })
+
+test('a drain waits for the running listener, and not for the events behind it', async (t) => {
+  const { one, two, world } = await services(t, 'replicas', { size: 1 })
+  let count = 0
+  one.queue('q').on('completed', () => ((count += 1), world.advance(100)))
+  await two.queue('q').addAll(Array.from({ length: 50 }, () => ({ value: 0 })))
+  two.queue('q').work(() => undefined, { concurrency: 50 })
+  await world.until(() => count > 0)
+  await one.drain()
+  await world.advance(1000)
+  t.is(count, 1)
+})

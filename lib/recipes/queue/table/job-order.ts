@@ -53,8 +53,8 @@ export class JobOrder {
   readonly #delayed = new SortedJobs((left, right) => left.dueAt - right.dueAt)
   /** The due jobs that this process leaves to others for a while. */
   readonly #resting = new SortedJobs((left, right) => restEndOf(left) - restEndOf(right))
-  /** By priority. No count is 0. */
-  readonly #debts: Map<number, Debt>
+  /** By `debtKeyOf`. No count is 0. */
+  readonly #debts: Map<number | string, Debt>
   #now = 0
 
   /** @param former The order before a reload, which knows what this process has run. */
@@ -141,7 +141,7 @@ export class JobOrder {
     for (const job of refiled) this.#file(job, true)
     const jobs: Job[] = []
     while (jobs.length < count) {
-      const set = this.#nextSet(free, jobs.at(-1))
+      const set = this.#nextSet(free, names, jobs.at(-1))
       if (set === undefined) break
       const job = set.first!
       set.skip()
@@ -157,14 +157,15 @@ export class JobOrder {
   }
 
   /** Call this when this process starts a job. */
-  onStart({ priority, history }: Job): void {
+  onStart({ priority, history }: Job, names?: Names): void {
     const wasRepeat = history === 'repeat'
-    const debt = this.#debts.get(priority)
+    const key = debtKeyOf(priority, names)
+    const debt = this.#debts.get(key)
     if (debt !== undefined) {
       debt.count = Math.min(debt.count + (wasRepeat ? 2 : -1), DEBT_MAX)
       debt.wasRepeat = wasRepeat
-      if (debt.count === 0) this.#debts.delete(priority)
-    } else if (wasRepeat) this.#debts.set(priority, { count: 2, since: this.#dueUpTo, wasRepeat })
+      if (debt.count === 0) this.#debts.delete(key)
+    } else if (wasRepeat) this.#debts.set(key, { count: 2, since: this.#dueUpTo, wasRepeat })
   }
 
   get #dueUpTo(): number {
@@ -180,7 +181,7 @@ export class JobOrder {
    *
    * @param last The job before it in the offer.
    */
-  #nextSet(free: readonly FreeJobs[], last: Job | undefined): SortedJobs | undefined {
+  #nextSet(free: readonly FreeJobs[], names: Names, last: Job | undefined): SortedJobs | undefined {
     let firstAttempts: SortedJobs | undefined
     let repeats: SortedJobs | undefined
     for (const each of free) {
@@ -190,7 +191,7 @@ export class JobOrder {
     const [first, repeat] = [firstAttempts?.first, repeats?.first]
     if (first === undefined) return repeats
     if (repeat === undefined || byPlace(first, repeat) < 0) return firstAttempts
-    const debt = this.#debts.get(first.priority)
+    const debt = this.#debts.get(debtKeyOf(first.priority, names))
     if (debt === undefined || first.priority !== repeat.priority) return repeats
     const starves = this.#now - Math.max(first.dueAt, debt.since) >= STARVING_MS
     const wasRepeat = last?.priority === first.priority ? last.history === 'repeat' : debt.wasRepeat
@@ -217,6 +218,11 @@ export class JobOrder {
     const free = (name === undefined ? name : this.#byName.get(name)) ?? this.#free[0]!
     return job.history === 'repeat' ? free.repeats : free.firstAttempts
   }
+}
+
+/** The first attempts of a worker with other names make up for no repeat. */
+function debtKeyOf(priority: number, names: Names): number | string {
+  return names === undefined ? priority : `${priority} ${names.toSorted().join()}`
 }
 
 /** Returns the set with the earlier first job, and never an empty one. */

@@ -63,6 +63,8 @@ export class Attempt {
   isCancelled = false
   /** True if the job has succeeded with a result, which may still be refused. */
   hasResult = false
+  /** Set if its success was sent without the result, for which a call may be waiting. */
+  withNote: JobWrite['withNote']
   /** True if the job has been lost with the session's lease. */
   hasLapsed = false
   /** True if the job has been lost because the thread was blocked. */
@@ -204,6 +206,7 @@ export class Attempt {
     const ending = this.completion(note)
     const write = this.end(...ending)
     this.hasResult = ending.length > 1
+    this.withNote = ending[2]
     if (job.crashes > 0)
       write.result.then((isDone) => {
         if (isDone === true) new Suspects(holder.queue.session, holder.queue.path).clear(job)

@@ -435,6 +435,7 @@ export class Dispatcher implements Holder, QueueListener {
     for (const attempt of this.#attempts.keys()) {
       if (!attempt.hasResult) continue
       attempt.hasResult = false
+      if (attempt.withNote) void handled(writes.sendWith([], ...attempt.withNote()))
       void handled(writes.sendWith(useReserve(log), attempt.completion(undefined)[0]))
     }
     if (this.#owner !== undefined && supervision()?.blamesJobs !== true) {

@@ -102,11 +102,12 @@ export function isGone(log: ReadableLog, owner: string): boolean {
   return log.source.isExact && peekStat(log.session, ownerPath(log, owner)) === null
 }
 
-/** True if the queue has several owners. */
+/** True if another session has an owner. Those of one session share their rests. */
 export function hasRivals({ session, path, source }: ReadableLog): boolean {
   if (!source.isExact || !peekStat(session, path)) return false
   const { children } = session.local.getChildrenSync(path)
-  return children.filter((name) => name.startsWith(OWNER_PREFIX)).length > 1
+  const own = OWNER_PREFIX + ownerPrefixOf(session)
+  return children.some((name) => name.startsWith(OWNER_PREFIX) && !name.startsWith(own))
 }
 
 /** Returns the running jobs whose owners are gone. */

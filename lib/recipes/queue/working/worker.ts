@@ -231,7 +231,7 @@ export class Worker implements Receiver {
   async #call(attempt: Attempt, item: Item): Promise<{ storing: Promise<unknown> | undefined }> {
     let result: unknown
     const { copy } = attempt.holder.queue
-    copy.order.onStart(attempt.job)
+    copy.order.onStart(attempt.job, this.#plan.listener?.names)
     const endRerun = attempt.job.crashes > 0 ? beginRerun(attempt) : undefined
     if (log.isEnabled) logJob(attempt.holder.queue, attempt.job, 'starts attempt %d', item.attempt)
     attempt.setBusy(true)
