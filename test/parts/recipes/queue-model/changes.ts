@@ -13,6 +13,7 @@ import type { StoredCommands } from '../../../../lib/recipes/queue/table/command
 import { byPlace } from '../../../../lib/recipes/queue/table/job-order.js'
 import { JobTable } from '../../../../lib/recipes/queue/table/job-table.js'
 import type { Job } from '../../../../lib/recipes/queue/table/job.js'
+import { partsOf } from './history.js'
 
 /** What a completed job has stored. */
 export interface Kept {
@@ -28,7 +29,9 @@ export type Change =
       readonly id: string | undefined
       readonly result: Result
     }
-  | { readonly kind: 'cancel' | 'runNow'; readonly id: string; readonly result: Result }
+  /** `data` is that of its first job. */
+  | { readonly kind: 'putAll'; readonly data: string; readonly result: Result }
+  | { readonly kind: 'cancel' | 'purge' | 'runNow'; readonly id: string; readonly result: Result }
   | { readonly kind: 'await'; readonly id: string }
   | { readonly kind: 'pause'; readonly duration: number | undefined }
   /** `trim` stands for the removal of one completed job. */
@@ -40,6 +43,7 @@ export type Change =
   | ({ readonly data: string; readonly run: string } & (
       | { readonly kind: 'complete'; readonly kept: Kept | undefined; readonly result: Result }
       | { readonly kind: 'fail' | 'bury' | 'release' | 'requeue' | 'expire' }
+      | { readonly kind: 'update'; readonly update: string; readonly result: Result }
       | { readonly kind: 'backOff'; readonly backoffMs: number }
       | { readonly kind: 'progress'; readonly value: unknown }
     ))
@@ -62,6 +66,8 @@ export interface Jobs {
 
 export interface Row {
   readonly data: string
+  readonly update: string | undefined
+  readonly name: string | undefined
   readonly id: string | undefined
   readonly key: string | undefined
   readonly priority: number
@@ -70,9 +76,20 @@ export interface Row {
   readonly deaths: number
   readonly delayMs: number
   readonly run: string | undefined
+  readonly isAwaited: boolean
 }
 
-const WITH_BYTES = new Set(['put', 'replace', 'complete', 'fail', 'backOff', 'bury', 'move'])
+const WITH_BYTES = new Set([
+  'put',
+  'putAll',
+  'replace',
+  'update',
+  'complete',
+  'fail',
+  'backOff',
+  'bury',
+  'move',
+])
 
 export class ChangeReader {
   /** It has had every batch, and no checkpoint. */
@@ -141,7 +158,11 @@ export class ChangeReader {
     return [...changes, ...takes]
   }
 
-  #dataOf({ value }: Job): string {
+  #dataOf(job: Job): string {
+    return partsOf(this.#valueOf(job)).data
+  }
+
+  #valueOf({ value }: Job): string {
     const { segment, start, bytes } = value!
     return this.#segments.get(segment.name)?.toString('latin1', start, start + bytes) ?? 'deleted'
   }
@@ -154,8 +175,9 @@ export class ChangeReader {
       .sort(byPlace)
       .map((job): Row => {
         const { id, key, priority, createdAt, failures, crashes: deaths } = job
-        const [data, delayMs, run] = [dataOf(job), Math.max(job.dueAt - time, 0), job.run?.id]
-        return { data, id, key, priority, createdAt, failures, deaths, delayMs, run }
+        const [delayMs, run] = [Math.max(job.dueAt - time, 0), job.run?.id]
+        const own = { ...partsOf(this.#valueOf(job)), name: job.options?.name, id, key, priority }
+        return { ...own, createdAt, failures, deaths, delayMs, run, isAwaited: job.isAwaited }
       })
     return { unfinished, dead: Array.from(dead, dataOf), completed: Array.from(completed, dataOf) }
   }
@@ -174,7 +196,19 @@ function changesOf(
     case 'replace':
       if (typeof result === 'number') names.set(result, String(payload))
       return [{ kind: 'put', data: String(payload), id: command[2] ?? undefined, result }]
+    case 'putAll':
+      return [{ kind: 'putAll', data: payload!.toString('latin1', 0, command[2][0]![1]), result }]
+    case 'update':
+      return [
+        {
+          kind: 'update',
+          ...inRun(command[2], command[3]),
+          update: partsOf(payload!).update!,
+          result,
+        },
+      ]
     case 'cancel':
+    case 'purge':
     case 'runNow':
       return [{ kind: command[0], id: String(command[1]), result }]
     case 'await':

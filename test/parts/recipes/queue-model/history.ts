@@ -4,12 +4,22 @@
  */
 import type { ListedItem } from '../../../../lib/recipes/index.js'
 import type { Commit } from './changes.js'
-import type { AnyState, Completion, PutOptions, Retention } from './model.js'
+import type { AnyState, Completion, NewJob, Notice, PutOptions, Retention } from './model.js'
 
 /** The data of each put is unique, so it names the put and its item. */
 export type Request =
   | { readonly name: 'put'; readonly data: string; readonly options: PutOptions }
-  | { readonly name: 'cancel' | 'runNow'; readonly id: string; readonly running?: boolean }
+  | {
+      readonly name: 'putAll'
+      readonly jobs: readonly NewJob[]
+      readonly maxLength: number | undefined
+    }
+  | { readonly name: 'update'; readonly update: string }
+  | {
+      readonly name: 'cancel' | 'purge' | 'runNow'
+      readonly id: string
+      readonly running?: boolean
+    }
   | { readonly name: 'get' | 'result'; readonly id: string }
   | { readonly name: 'counts' | 'isPaused' | 'resume' | 'take' }
   | { readonly name: 'pause'; readonly duration: number | undefined }
@@ -38,9 +48,27 @@ export type Call = Request & {
 
 export type Put = Extract<Call, { name: 'put' }>
 
+/** Returns a call as the puts that it has tried. */
+export function putsOf(call: Call): Put[] {
+  if (call.name !== 'putAll') return call.name === 'put' ? [call] : []
+  // A job with an id may have been a duplicate.
+  return call.jobs.map((job, at) => {
+    const result = call.result === 'added' && job.options.id === undefined ? true : undefined
+    return { ...call, ...job, name: 'put', number: call.number + at / call.jobs.length, result }
+  })
+}
+
+/** The value of a job is its data and, after an `update`, a tilde and the text of that. */
+export function partsOf(value: Buffer | string): { data: string; update: string | undefined } {
+  const [data = '', update] = String(value).split('~')
+  return { data, update }
+}
+
 export type Listed = Pick<ListedItem, 'id' | 'key' | 'priority' | 'attempts'> & {
   readonly state: AnyState
   readonly data: string
+  readonly update: string | undefined
+  readonly name: string | undefined
   readonly dueAt: number | undefined
   readonly progress: unknown
   readonly completion: { readonly [Field in keyof Completion]: unknown } | undefined
@@ -51,6 +79,8 @@ export interface Consumer {
   readonly caller: number
   readonly concurrency: number
   readonly usesConsume: boolean
+  /** The names whose jobs it takes, unless it takes all. */
+  readonly names?: readonly string[] | undefined
   /** The interval of its option `rate`, or 0. */
   readonly rateMs: number
   readonly keepCompleted?: Retention | undefined
@@ -63,6 +93,8 @@ export interface Consumer {
 export interface Run {
   readonly consumer: Consumer
   readonly data: string
+  readonly update: string | undefined
+  readonly name: string | undefined
   readonly id: string | undefined
   readonly key: string | undefined
   /** Counts the runs. */
@@ -87,7 +119,16 @@ export interface Run {
   cancelledAt?: number
 }
 
+/** A listener for the outcomes of all jobs. */
+export interface Watch {
+  readonly caller: number
+  readonly isOnReplica: boolean
+  readonly notices: Notice[]
+}
+
 export type Event =
+  /** A watch is called, has read the queue, or is about to be stopped. */
+  | { readonly kind: 'watch' | 'watching' | 'unwatch'; readonly watch: Watch }
   | { readonly kind: 'call' | 'return'; readonly call: Call }
   | { readonly kind: 'start'; readonly run: Run }
   | { readonly kind: 'commit'; readonly commit: Commit }
@@ -135,7 +176,7 @@ export class History {
       case 'abort':
         return `${event.kind} ${show(event.consumer)}`
       default:
-        return event.kind
+        return 'watch' in event ? `${event.kind} of session ${event.watch.caller}` : event.kind
     }
   }
 }

@@ -1,3 +1,4 @@
+// oxlint-disable max-lines -- one state machine
 /**
  * The reference model of a queue: what each call of docs/reference/recipes/queue.md and
  * job-results.md does, in one process and with plain arrays. Each method is one atomic step. Times
@@ -17,6 +18,7 @@ export type State = 'waiting' | 'running' | 'delayed'
 export type AnyState = State | 'dead' | 'completed'
 
 export interface PutOptions {
+  readonly name?: string | undefined
   readonly id?: string | undefined
   readonly key?: string | undefined
   readonly priority?: number | undefined
@@ -24,6 +26,20 @@ export interface PutOptions {
   readonly replace?: boolean | undefined
   readonly attempts?: number | undefined
   readonly retryDelay?: number | undefined
+}
+
+export interface NewJob {
+  readonly data: string
+  readonly options: PutOptions
+}
+
+/** What the listeners of a queue get for the end of an attempt. */
+export interface Notice {
+  readonly kind: 'completed' | 'failed' | 'dead'
+  readonly id: string | undefined
+  readonly key: string | undefined
+  readonly name: string | undefined
+  readonly attempt: number
 }
 
 /** The options that all consumers have. */
@@ -65,6 +81,9 @@ export interface Item {
   /** Counts the arrivals at the end of a priority. It gives the order within that priority. */
   readonly place: number
   readonly data: string
+  /** What an attempt has added to the data by its last `update`. */
+  readonly update: string | undefined
+  readonly name: string | undefined
   readonly id: string | undefined
   readonly key: string | undefined
   readonly priority: number
@@ -90,11 +109,16 @@ export interface Item {
   readonly isRepeat: boolean
   /** The newest value that the present attempt has stored. */
   readonly progress: string | undefined
-  /** True if a call has waited for its result. A completed job is then kept only for a while. */
+  /** True if a call has waited for its result. Once it is completed, only such calls see it. */
   readonly isAwaited: boolean
   /** Set for a completed job. */
   readonly completion?: Completion
 }
+
+type Given = Pick<
+  Item,
+  'data' | 'update' | 'name' | 'id' | 'key' | 'priority' | 'attempts' | 'retryDelay'
+>
 
 const NO_ATTEMPTS = {
   awaitsRetry: false,
@@ -105,6 +129,14 @@ const NO_ATTEMPTS = {
   isReplaced: false,
   isRepeat: false,
   progress: undefined,
+}
+
+/** @param names Those of a worker; `undefined` if it takes all jobs. */
+export function isKnown(
+  { name }: Pick<Item, 'name'>,
+  names: readonly string[] | undefined,
+): boolean {
+  return names === undefined || (name !== undefined && names.includes(name))
 }
 
 /** The order in which items start while none starves. */
@@ -130,6 +162,8 @@ export class QueueModel {
   completed: readonly Item[] = []
   /** The jobs that were cancelled while they ran, and whose runs have not ended. */
   cancelled: readonly Item[] = []
+  /** All that have happened. Copies share this array. */
+  readonly notices: Notice[] = []
   /** `Infinity` until `resume`. */
   pausedUntil: number = -Infinity
   /** The time of the last write. */
@@ -181,8 +215,18 @@ export class QueueModel {
     const present = this.withId(id)
     if (present !== undefined)
       return options.replace === true && this.#replace(present, data, options)
-    this.#moveToEnd(this.#add({ data, id, key, priority, attempts, retryDelay }), delay, 'put')
+    const given = { data, update: undefined, name: options.name, id, key, priority }
+    this.#moveToEnd(this.#add({ ...given, attempts, retryDelay }), delay, 'put')
     return true
+  }
+
+  /** Adds all jobs or none. A duplicate needs no room, and a cancelled run takes some. */
+  putAll(jobs: readonly NewJob[], maxLength = Infinity): 'added' | 'full' {
+    const trial = this.copy()
+    const added = jobs.filter(({ data, options }) => trial.put(data, options))
+    if (added.length > 0 && trial.items.length + trial.cancelled.length > maxLength) return 'full'
+    for (const { data, options } of added) this.put(data, options)
+    return 'added'
   }
 
   /** The item keeps its priority, its key and its place. If it is running, it runs once more. */
@@ -192,6 +236,8 @@ export class QueueModel {
     const isReplaced = item.holder !== undefined
     const replaced = this.#change(item, {
       data,
+      update: undefined,
+      name: options.name,
       attempts,
       retryDelay,
       failures: 0,
@@ -214,6 +260,13 @@ export class QueueModel {
     this.discard(item)
     if (item.holder !== undefined) this.cancelled = [...this.cancelled, item]
     return true
+  }
+
+  /** Removes all that has this id. */
+  purge(id: string): boolean {
+    const ended = this.#endedWith(id)
+    for (const item of ended) this.remove(item)
+    return this.cancel(id, true) || ended.length > 0
   }
 
   runNow(id: string): boolean {
@@ -241,8 +294,14 @@ export class QueueModel {
   }
 
   get(id: string): Item | undefined {
-    const ended = [...this.deadLetters, ...this.completed].filter((item) => item.id === id)
-    return this.withId(id) ?? ended.sort(compareNumbers).at(-1)
+    return this.withId(id) ?? this.#endedWith(id).at(-1)
+  }
+
+  #endedWith(id: string): Item[] {
+    const ended = [...this.deadLetters, ...this.list(0, 'completed')].filter(
+      (item) => item.id === id,
+    )
+    return ended.sort(compareNumbers)
   }
 
   /**
@@ -266,7 +325,7 @@ export class QueueModel {
 
   /** `counts` gives the lengths of these lists, and `clear` removes one. */
   list(now: number, state: AnyState): Item[] {
-    if (state === 'completed') return [...this.completed]
+    if (state === 'completed') return this.completed.filter(({ isAwaited }) => !isAwaited)
     if (state === 'dead') return [...this.deadLetters]
     const items = this.items.filter((item) => this.stateOf(now, item) === state)
     return items.sort(
@@ -303,7 +362,7 @@ export class QueueModel {
   /** The effect of `clear`, and of a dead letter's `delete`. An id gives no earlier result. */
   discard(item: Item): void {
     if (item.id !== undefined && this.items.includes(item))
-      this.completed = this.completed.filter(({ id }) => id !== item.id)
+      this.completed = this.completed.filter(({ id, isAwaited }) => id !== item.id || isAwaited)
     this.remove(item)
   }
 
@@ -364,6 +423,11 @@ export class QueueModel {
       this.#change(unlocked, { dueAt: this.now + backoffMs, awaitsRetry: false, isRepeat: true })
   }
 
+  /** The value of a replacement stays. */
+  update(item: Item, update: string): void {
+    if (!item.isReplaced) this.#change(item, { update })
+  }
+
   report(item: Item, progress: string | undefined): void {
     this.#change(item, { progress })
   }
@@ -374,10 +438,15 @@ export class QueueModel {
    */
   done(item: Item, completion?: Completion, isAwaited = false): void {
     this.remove(item)
+    this.#notify('completed', item)
     if (completion === undefined) return
     const { progress } = completion
     const job = { ...item, ...NO_ATTEMPTS, dueAt: this.now, progress, completion, isAwaited }
     this.completed = [...this.completed, job]
+  }
+
+  #notify(kind: Notice['kind'], { id, key, name, failures }: Item): void {
+    this.notices.push({ kind, id, key, name, attempt: failures + 1 })
   }
 
   /** Returns the time from which a worker with these bounds deletes a completed job. */
@@ -389,6 +458,7 @@ export class QueueModel {
   fail(item: Item, error: unknown): void {
     const { attempts = this.options.attempts, retryDelay = this.options.retryDelay } = item
     if (item.isReplaced || item.failures + 1 >= attempts) return this.bury(item)
+    this.#notify('failed', item)
     const isComputed = typeof retryDelay === 'function'
     const delayMs = isComputed
       ? retryDelay(item.failures + 1, error)
@@ -417,11 +487,12 @@ export class QueueModel {
   bury(item: Item): void {
     if (item.isReplaced) return void this.unlock(item)
     this.remove(item)
+    this.#notify('dead', item)
     const letter = { ...item, ...NO_ATTEMPTS, failures: item.failures + 1 }
     this.deadLetters = [...this.deadLetters, letter]
   }
 
-  #add(given: Pick<Item, 'data' | 'id' | 'key' | 'priority' | 'attempts' | 'retryDelay'>): Item {
+  #add(given: Given): Item {
     const number = (this.#count += 1)
     const times = { delayedBy: undefined, dueAt: -Infinity, createdAt: this.now }
     const item: Item = {

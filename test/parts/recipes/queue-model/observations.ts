@@ -4,8 +4,9 @@
  */
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
 import type { QueueItem } from '../../../../lib/recipes/index.js'
-import { show } from './history.js'
+import { putsOf, show } from './history.js'
 import type { Call, Event, History, Listed, Put, Run } from './history.js'
+import { isKnown } from './model.js'
 import type { Scenario } from './scenario.js'
 
 /** Checks the items that are held at this instant, and forgets the others. */
@@ -22,8 +23,8 @@ export function heldProblem(
     // A cancellation frees the id before the job hears of it.
     const isCancellation = (event: Event): boolean =>
       event.kind === 'call' &&
-      event.call.name === 'cancel' &&
-      event.call.running === true &&
+      (event.call.name === 'purge' ||
+        (event.call.name === 'cancel' && event.call.running === true)) &&
       event.call.id === run.id
     const namesake = shares('id')
     const rival =
@@ -42,8 +43,12 @@ export function historyProblem(
   { events }: History,
   { rate, retries }: Scenario,
 ): string | undefined {
-  const calls = events.flatMap((event) => (event.kind === 'call' ? event.call : []))
+  const calls = events
+    .flatMap((event) => (event.kind === 'call' ? event.call : []))
+    .flatMap((call): Call[] => (call.name === 'putAll' ? putsOf(call) : [call]))
   const runs = events.flatMap((event) => (event.kind === 'start' ? event.run : []))
+  const stranger = runs.find((run) => !isKnown(run, run.consumer.names))
+  if (stranger !== undefined) return `${stranger.data} has started in a worker that lacks its name`
   const limited = runs
     .filter(({ consumer }) => consumer.rateMs > 0)
     .map(({ startedAt }) => startedAt)
@@ -120,7 +125,8 @@ function mayRemove(call: Call, put: Put): boolean {
   const { id } = put.options
   if (call === put || call.endedAt < put.beganAt) return false
   if (call.name === 'put') return call.options.replace === true && call.options.id === id
-  if (call.name === 'cancel') return call.id === id && call.result !== false
+  if (call.name === 'cancel' || call.name === 'purge')
+    return call.id === id && call.result !== false
   if (call.name === 'delete') return call.data === put.data
   if (call.name !== 'clear' || call.state === 'completed') return false
   return call.result !== 0 && call.filter?.(put.data) !== false

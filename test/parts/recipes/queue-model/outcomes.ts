@@ -4,7 +4,7 @@
  * over, and the other rules always.
  */
 import type { Kept } from './changes.js'
-import { describeCall, ensure, show } from './history.js'
+import { describeCall, ensure, putsOf, show } from './history.js'
 import type { Call, Consumer, Event, Run } from './history.js'
 import type { Completion, Item, QueueModel } from './model.js'
 import type { Timing } from './progress.js'
@@ -34,6 +34,11 @@ export class Outcomes {
   readonly #states: { readonly model: QueueModel; readonly at: number }[]
   /** For each call of `result`: the index of the state at its beginning. */
   readonly #firsts = new Map<Call, number>()
+  readonly #returns = new Map<Call, number>()
+  /** The jobs that a call of `result` may have marked. Each may be gone after the same batch. */
+  readonly #marked = new Map<Call, number[]>()
+  /** The index of the first state with a mark that is surely the call's own. */
+  readonly #markedFrom = new Map<Call, number>()
   /** The calls that write, with their ids. */
   readonly #writes: { readonly call: Call; readonly id: string | undefined }[] = []
   readonly #attempts = new Map<Run, Attempt>()
@@ -60,6 +65,7 @@ export class Outcomes {
     if ('consumer' in event)
       this.#consumers.set(event.consumer, event.kind === 'ask' ? at : Infinity)
     if (event.kind === 'call') this.#noteWrite(event.call)
+    if (event.kind === 'return') this.#returns.set(event.call, at)
     if ('call' in event && event.call.name === 'result') {
       if (event.kind === 'call') this.#firsts.set(event.call, this.#states.length - 1)
       else this.#checkResult(event.call, event.call.id)
@@ -73,8 +79,17 @@ export class Outcomes {
   }
 
   #noteWrite(call: Call): void {
-    if (call.name === 'put') this.#writes.push({ call, id: call.options.id })
-    if (call.name === 'cancel' || call.name === 'runNow') this.#writes.push({ call, id: call.id })
+    for (const { options } of putsOf(call)) this.#writes.push({ call, id: options.id })
+    if (call.name === 'cancel' || call.name === 'purge' || call.name === 'runNow')
+      this.#writes.push({ call, id: call.id })
+  }
+
+  /** A call of `result` chooses no job from before an earlier write of its session. */
+  onWrite({ caller, number, outcome }: Call): void {
+    if (outcome !== 'resolved') return
+    for (const call of this.#firsts.keys())
+      if (call.caller === caller && call.number > number)
+        this.#firsts.set(call, this.#states.length)
   }
 
   onChange(model: QueueModel): void {
@@ -124,7 +139,15 @@ export class Outcomes {
       (call) => call.name === 'result' && call.id === id && call.caller === (caller ?? call.caller),
     )
     ensure(calls.length > 0, () => `result: no call has waited for ${id}`)
-    this.#model.markAwaited(id)
+    const item = this.#model.markAwaited(id)
+    if (item === undefined) return
+    for (const call of calls)
+      this.#marked.set(call, [...(this.#marked.get(call) ?? []), item.number])
+    // A call that has given up may still send its mark.
+    const since = this.#at - this.#timing.lagMs
+    const [sender, other] = calls.filter((call) => (this.#returns.get(call) ?? Infinity) >= since)
+    if (sender && !other && since > this.#calmAt && !this.#markedFrom.has(sender))
+      this.#markedFrom.set(sender, this.#states.length)
   }
 
   /** A worker of that session removes the oldest completed job. */
@@ -178,20 +201,30 @@ export class Outcomes {
     const chosenAt =
       Math.max(call.beganAt, this.#calmAt, ...earlier.map((write) => write.call.endedAt)) + lagMs
     const allowed = new Set<string>()
-    const numbers = states
+    // After its own mark has found a job, it chooses no later one, and does not miss that one.
+    const markedFrom = this.#markedFrom.get(call)
+    const numbers = this.#states
+      .slice(this.#firsts.get(call), markedFrom)
       .filter(({ at }) => at <= chosenAt)
       .map(({ model }) => model.get(id)?.number)
-    for (const number of new Set(numbers)) {
-      const ended = states
-        .slice(numbers.indexOf(number))
-        .filter(({ model }) => model.outcomeOf(number))
+      .filter((number) => number !== undefined || markedFrom === undefined)
+    // The call has given up before an earlier write.
+    if (states.length === 0 && call.outcome === 'withdrawn') return
+    for (const number of new Set([...numbers, ...(this.#marked.get(call) ?? [])])) {
+      const first = states.findIndex(({ model }) => model.get(id)?.number === number)
+      const own = states.slice(Math.max(first, 0))
+      const ended = own.filter(({ model }) => model.outcomeOf(number))
+      // A call that waits has marked its job.
+      const isUnmarked = ({ model, at }: (typeof own)[number]): boolean =>
+        at > chosenAt + lagMs && model.items.some((one) => one.number === number && !one.isAwaited)
+      if (own.some(isUnmarked)) continue
       if (this.#at > Math.max(ended[0]?.at ?? Infinity, chosenAt) + lagMs) continue
       if (call.outcome === 'withdrawn') return
       for (const { model } of ended) allowed.add(show(model.outcomeOf(number)))
     }
     ensure(
       allowed.size > 0 || call.outcome === 'resolved',
-      () => `result: ${describeCall(call)} has waited for a job that is gone`,
+      () => `result: ${describeCall(call)} has waited for a job that is gone, or not marked it`,
     )
     ensure(
       allowed.has(show(call.result)),

@@ -6,7 +6,7 @@
  * A *repeat* is a run of an item that has failed before, or that `replace` has made run once more.
  *
  * 1. No idling. While a job is ready and a consumer has capacity, some job starts within `IDLE_MS`,
- *    plus the interval of a `rate`.
+ *    plus the interval of a `rate`. All rules concern only the jobs whose names the consumer knows.
  * 2. Order. No job starts before a ready one with a more urgent priority, and first attempts start
  *    in their order. Repeats keep their position among first attempts, unless a job of that
  *    priority has waited for `STARVING_MS`, and a repeat has passed it. A repeat may wait for a
@@ -27,7 +27,7 @@
  */
 import { ensure } from './history.js'
 import type { Event, Run, Consumer } from './history.js'
-import { compareItems } from './model.js'
+import { compareItems, isKnown } from './model.js'
 import type { Item, QueueModel } from './model.js'
 
 const STARVING_MS = 2000
@@ -89,7 +89,8 @@ export class Progress {
   readonly #consumers = new Map<Consumer, { freeAt: number; asks: boolean; runs: number }>()
   #at = 0
   #calmAt = Infinity
-  #startedAt = 0
+  /** The last start of a job with each name. */
+  readonly #startedAt = new Map<string | undefined, number>()
   #failedItemEndedAt = 0
 
   constructor(timing: Timing) {
@@ -115,6 +116,8 @@ export class Progress {
     for (const item of model.items) {
       const job = this.#jobs.get(item.place) ?? newJob(item)
       job.isWritten ||= item.isRepeat || item.data !== job.item.data
+      // A new name is a new job for the consumers.
+      if (item.name !== job.item.name) job.readyAt = job.freeAt = Infinity
       job.item = item
       const isBlocked = item.key !== undefined && keys.has(item.key)
       keys.add(item.key)
@@ -140,8 +143,9 @@ export class Progress {
     const others = [...this.#jobs.values()].filter((other) => other !== job)
     const peers = others.filter((other) => other.item.priority === item.priority)
     if (this.wasCalm(this.#at)) {
-      this.#checkOrder(job, caller)
-      if (run !== undefined) for (const waiting of peers) this.#checkStarving(waiting, job, run)
+      this.#checkOrder(job, run, caller)
+      for (const waiting of peers)
+        if (run && isKnown(waiting.item, run.consumer.names)) this.#checkStarving(waiting, job, run)
     }
     for (const { passes } of peers)
       for (const [consumer, { locksByKind, periods }] of passes) {
@@ -156,7 +160,7 @@ export class Progress {
     job.isRunning = true
     job.ranIn.add(run.consumer)
     this.#stateOf(run.consumer).runs += 1
-    this.#startedAt = run.startedAt
+    this.#startedAt.set(item.name, run.startedAt)
   }
 
   onUnlock(item: Item, run: Run | undefined): void {
@@ -166,8 +170,8 @@ export class Progress {
     this.#jobs.get(item.place)!.isRunning = false
   }
 
-  onTake(): void {
-    this.#startedAt = this.#at
+  onTake({ name }: Item): void {
+    this.#startedAt.set(name, this.#at)
   }
 
   #stateOf(consumer: Consumer): { freeAt: number; asks: boolean; runs: number } {
@@ -187,11 +191,16 @@ export class Progress {
 
   #checkIdling(): void {
     const { lagMs } = this.#timing
-    const quietAt = Math.max(this.#startedAt, this.#calmAt)
-    if (this.#at - quietAt <= IDLE_MS + lagMs) return
     for (const [consumer, { freeAt, asks, runs }] of this.#consumers) {
       if (!asks || runs >= consumer.concurrency) continue
+      let quietAt = this.#calmAt
+      // All names share a rate.
+      for (const [name, at] of this.#startedAt)
+        if (consumer.rateMs > 0 || isKnown({ name }, consumer.names))
+          quietAt = Math.max(quietAt, at)
+      if (this.#at - quietAt <= IDLE_MS + lagMs) continue
       for (const job of this.#jobs.values()) {
+        if (!isKnown(job.item, consumer.names)) continue
         const readyAt = this.#mayYield(job, consumer.caller)
           ? Math.max(job.readyAt, this.#failedItemEndedAt) + YIELD_MS + this.#timing.clockSkewMs
           : job.readyAt
@@ -205,7 +214,7 @@ export class Progress {
     }
   }
 
-  #checkOrder(started: Job, caller: number | undefined): void {
+  #checkOrder(started: Job, run: Run | undefined, caller: number | undefined): void {
     const { priority, data, place } = started.item
     const jobs = [...this.#jobs.values()].filter(({ item }) => item.delayedBy === undefined)
     const { earliestClock, lagMs } = this.#timing
@@ -219,7 +228,10 @@ export class Progress {
       ({ item, isWritten, readyAt }) =>
         isWritten && readyAt < Infinity && item.priority === priority && item.place >= place,
     )
+    const own = [...this.#consumers.keys()].filter((one) => one.caller === (caller ?? one.caller))
+    const takers = run ? [run.consumer] : own
     for (const job of jobs) {
+      if (!takers.every(({ names }) => isKnown(job.item, names))) continue
       if (compareItems(job.item, started.item) >= 0 || this.#mayYield(job, caller)) continue
       const mayAlternate = job.isWritten
         ? mayStarve || hasLaterRepeat

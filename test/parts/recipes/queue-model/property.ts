@@ -14,7 +14,8 @@ import { User } from '../property/frame.js'
 import type { Property, Subject, Trial } from '../property/frame.js'
 import { stepClock } from '../support.js'
 import { ChangeReader } from './changes.js'
-import { History, show } from './history.js'
+import { History, partsOf, show } from './history.js'
+import { AWAITED_MS } from './model.js'
 import { REST_MS, canLoad, loadedProblem, strayIn } from './stored-state.js'
 import { heldProblem, historyProblem } from './observations.js'
 import { QUEUE, RecordedQueue } from './recorded-queue.js'
@@ -43,7 +44,7 @@ export const queueProperty: Property<Coordinator> = {
 
 /**
  * A run with real servers has only one seed. These properties give it each way of taking items, a
- * rate, and results.
+ * rate, results, and names.
  */
 export const QUEUE_VARIANTS: readonly Property<Coordinator>[] = Object.entries({
   'queue-take': ({ way }: Scenario) => way === 'take',
@@ -54,6 +55,8 @@ export const QUEUE_VARIANTS: readonly Property<Coordinator>[] = Object.entries({
     way === 'consume' &&
     outcomes !== undefined &&
     outcomes.chances.progress * outcomes.chances.cancelRunning > 0,
+  'queue-names': ({ outcomes, extras }: Scenario) =>
+    outcomes !== undefined && (extras?.workerNames.length ?? 0) > 1,
 }).map(([name, fits]) => ({
   name,
   clients: true,
@@ -200,6 +203,9 @@ class QueueSubject implements Subject<Coordinator> {
     await queue.changeAll('dead', (data) => letters.includes(data))
     await queue.changeAll('completed', undefined)
     queue.close()
+    // Awaited results must go by themselves.
+    if (this.#trial.ensemble ? this.#changes.table.awaited.size > 0 : this.#scenario.outcomes)
+      await advance(AWAITED_MS)
     await advance(REST_MS)
   }
 
@@ -224,6 +230,6 @@ class QueueSubject implements Subject<Coordinator> {
 async function clearSuspects(queue: RecordedQueue): Promise<void> {
   const suspects = new Set<string>()
   for await (const { data, error } of queue.queue.list('delayed'))
-    if (error?.includes('while processing this item')) suspects.add(String(data))
+    if (error?.includes('while processing this item')) suspects.add(partsOf(data).data)
   if (suspects.size > 0) await queue.changeAll('delayed', (data) => suspects.has(data))
 }

@@ -3,9 +3,11 @@ import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
 import { codeOf } from '../../../../lib/core/base/kind.js'
 import { Queue } from '../../../../lib/recipes/index.js'
 import type { CompletedItem, DeadLetter, ListedItem } from '../../../../lib/recipes/index.js'
+import type { Job } from '../../../../lib/open/job.js'
 import type { User } from '../property/frame.js'
+import { partsOf } from './history.js'
 import type { Call, History, Listed, Request } from './history.js'
-import type { AnyState, Outcome, PutOptions } from './model.js'
+import type { AnyState, NewJob, Outcome, PutOptions } from './model.js'
 
 export const QUEUE = '/model/jobs'
 /** The reason of an abort by the test. */
@@ -34,14 +36,26 @@ export class RecordedQueue {
   }
 
   put(data: string, options: PutOptions, timeout?: number): Promise<unknown> {
-    const { id, delay, ...rest } = options
-    const others = delay === undefined ? rest : { ...rest, delay }
     const put = (): Promise<unknown> =>
-      this.queue.put(data, { ...others, id, timeout }).catch(asConflict)
+      this.queue.put(data, { ...realOptionsOf(options), timeout }).catch(asConflict)
     return this.#record({ name: 'put', data, options }, put)
   }
 
-  byId(name: 'cancel' | 'runNow', id: string): Promise<unknown> {
+  putAll(jobs: readonly NewJob[], maxLength: number | undefined): Promise<unknown> {
+    const encoded = jobs.map(({ data, options }) => [data, realOptionsOf(options)] as const)
+    const onError = (error: unknown): unknown =>
+      String(error).includes("'maxLength'") ? 'full' : Promise.reject(error)
+    return this.#record({ name: 'putAll', jobs, maxLength }, () =>
+      this.queue.putAll(encoded, { maxLength }).then(() => 'added', onError),
+    )
+  }
+
+  update(job: Job, update: string): Promise<unknown> {
+    const value = `${partsOf(job.data).data}~${update}`
+    return this.#record({ name: 'update', update }, () => job.update(value))
+  }
+
+  byId(name: 'cancel' | 'purge' | 'runNow', id: string): Promise<unknown> {
     return this.#record({ name, id }, () => this.queue[name](id))
   }
 
@@ -96,7 +110,9 @@ export class RecordedQueue {
     state: Exclude<AnyState, 'running'> | undefined,
     filter: ((data: string) => boolean) | undefined,
   ): Promise<unknown> {
-    const options = { filter: filter && (({ data }: { data: Buffer }) => filter(String(data))) }
+    const options = {
+      filter: filter && (({ data }: { data: Buffer }) => filter(partsOf(data).data)),
+    }
     if (state === undefined)
       return this.#record({ name: 'retryAll', state: 'dead', filter }, () =>
         this.queue.retryAll(options),
@@ -111,11 +127,16 @@ export class RecordedQueue {
       const code = codeOf(error)
       return code === 'NO_NODE' || code === 'NODE_EXISTS' ? code : Promise.reject(error)
     }
-    return this.#record({ name, data: String(letter.data) }, () => letter[name]().catch(onError))
+    return this.#record({ name, data: partsOf(letter.data).data }, () =>
+      letter[name]().catch(onError),
+    )
   }
 
   take(signal: AbortSignal): Promise<string | undefined> {
-    return this.#record({ name: 'take' }, async () => String(await this.queue.take({ signal })))
+    return this.#record(
+      { name: 'take' },
+      async () => partsOf(await this.queue.take({ signal })).data,
+    )
   }
 
   close(): void {
@@ -145,6 +166,10 @@ export class RecordedQueue {
   }
 }
 
+function realOptionsOf({ id, delay, ...rest }: PutOptions) {
+  return delay === undefined ? { ...rest, id } : { ...rest, id, delay }
+}
+
 function asConflict(error: unknown): 'conflict' {
   if (error instanceof TypeError && error.message.includes("'replace' cannot change"))
     return 'conflict'
@@ -156,8 +181,8 @@ function isTimeout(error: unknown): boolean {
 }
 
 function listed(item: ListedItem | CompletedItem): Listed {
-  const { data, id, key, priority, state, attempts, progress } = item
-  const common = { data: String(data), id, key, priority, state, attempts, progress }
+  const { data, name, id, key, priority, state, attempts, progress } = item
+  const common = { ...partsOf(data), name, id, key, priority, state, attempts, progress }
   if (item.state !== 'completed')
     return { ...common, dueAt: item.dueAt?.getTime(), completion: undefined }
   const result = item.error === undefined ? item.result : UNSTORABLE

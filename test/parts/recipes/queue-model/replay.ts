@@ -1,3 +1,4 @@
+// oxlint-disable max-lines -- one step for each command
 /**
  * Replays the history of a run in the model, and throws at the first difference.
  *
@@ -12,6 +13,7 @@ import { Violation, describeCall, ensure, show } from './history.js'
 import type { Call, Event, History, Run } from './history.js'
 import { QueueModel } from './model.js'
 import type { Item, RetryOptions } from './model.js'
+import { Notices } from './notices.js'
 import { Outcomes } from './outcomes.js'
 import { Progress } from './progress.js'
 import type { Timing } from './progress.js'
@@ -21,7 +23,16 @@ import type { Span } from './results.js'
 type ChangeOf<Kind> = Change & { readonly kind: Kind }
 
 /** The calls that write one command each. Those of a session keep their order. */
-const WRITES = new Set<Call['name']>(['put', 'cancel', 'runNow', 'pause', 'resume'])
+const WRITES = new Set<Call['name']>([
+  'put',
+  'putAll',
+  'update',
+  'cancel',
+  'purge',
+  'runNow',
+  'pause',
+  'resume',
+])
 
 /** @returns The first violation in words. */
 export function replay(
@@ -46,6 +57,7 @@ class Replay {
   readonly #timing: Timing
   readonly #progress: Progress
   readonly #outcomes: Outcomes
+  readonly #notices: Notices
   readonly #model: QueueModel
   /** The state after each commit. */
   readonly #models: QueueModel[]
@@ -75,6 +87,7 @@ class Replay {
     this.#model = new QueueModel(options)
     this.#models = [this.#model.copy()]
     this.#outcomes = new Outcomes(timing, this.#model)
+    this.#notices = new Notices(timing, this.#model)
     const takes = new Map<string, Change>()
     for (const event of history.events) {
       for (const change of event.kind === 'commit' ? event.commit.changes : [])
@@ -95,6 +108,7 @@ class Replay {
     else if (event.kind === 'commit') this.#commit(event.commit)
     else if (event.kind === 'start')
       ensure(this.#started.has(event.run), () => `${event.run.data} has started without a take`)
+    this.#notices.onEvent(event, at)
   }
 
   // The calls.
@@ -152,6 +166,7 @@ class Replay {
       )
     const call = this.#callFor((one) => fits(one) && isNext(one))
     this.#open.delete(call!)
+    if (call !== undefined) this.#outcomes.onWrite(call)
     return call
   }
 
@@ -176,7 +191,12 @@ class Replay {
     switch (change.kind) {
       case 'put':
         return this.#put(change)
+      case 'putAll':
+        return this.#putAll(change)
+      case 'update':
+        return this.#update(change)
       case 'cancel':
+      case 'purge':
       case 'runNow':
         return this.#changeById(change)
       case 'await':
@@ -235,11 +255,39 @@ class Replay {
     )
   }
 
-  #changeById({ kind, id, result }: ChangeOf<'cancel' | 'runNow'>): void {
+  #putAll({ data, result }: ChangeOf<'putAll'>): void {
+    const call = this.#writeFor((one) => one.name === 'putAll' && one.jobs[0]!.data === data)
+    ensure(
+      call?.name === 'putAll' && call.number > (this.#lastPuts.get(call.caller) ?? -1),
+      () => `the jobs from ${data} on were stored twice, or out of their session's order`,
+    )
+    this.#lastPuts.set(call.caller, call.number)
+    const wanted = this.#model.putAll(call.jobs, call.maxLength)
+    const given = call.result ?? (result === 'full' ? result : 'added')
+    ensure(
+      wanted === given,
+      () => `result: ${describeCall(call)} gave ${show(given)}, but the model gives ${wanted}`,
+    )
+  }
+
+  #update({ data, run, update, result }: ChangeOf<'update'>): void {
+    const model = this.#model
+    const call = this.#writeFor((one) => one.name === 'update' && one.update === update)
+    ensure(call, () => `nobody's next call is the update ${update} of ${data}`)
+    const item = [...model.items, ...model.cancelled].find((one) => one.data === data)
+    const isHeld = item?.holder?.run === run
+    ensure(
+      result === isHeld && (isHeld || call.outcome !== 'resolved'),
+      () => `result: ${describeCall(call)} gave ${show(result)} for ${show(item)}`,
+    )
+    if (isHeld) model.update(item, update)
+  }
+
+  #changeById({ kind, id, result }: ChangeOf<'cancel' | 'purge' | 'runNow'>): void {
     const model = this.#model
     const item = model.withId(id)
     const stepOf = (call: Call, on: QueueModel): boolean =>
-      call.name === 'cancel' ? on.cancel(id, call.running) : on.runNow(id)
+      call.name === 'cancel' ? on.cancel(id, call.running) : on[kind](id)
     const call = this.#writeFor(
       (one) =>
         one.name === kind &&
@@ -251,8 +299,8 @@ class Replay {
     if (call === undefined && kind === 'cancel' && result === false) return
     ensure(call, () => `no next call explains that ${kind} gave ${show(result)} for ${show(item)}`)
     stepOf(call, model)
-    if (kind === 'cancel' && result === true && item!.holder)
-      this.#outcomes.onCancel(this.#running.get(item!.number))
+    if (kind !== 'runNow' && result === true && item?.holder)
+      this.#outcomes.onCancel(this.#running.get(item.number))
   }
 
   /** Only the consumer that drains the queue has another `retryDelay`, which is 0. */
@@ -305,16 +353,34 @@ class Replay {
     model.lock(item, { owner, run: change.run, isGone: this.#goneOwners.has(owner) })
     if (run === undefined) return
     const { caller } = run.consumer
-    const seen = show([run.id, run.key, run.attempt, run.createdAt, run.token ?? zxid, caller])
-    const { id, key, failures, createdAt } = item
-    const wanted = show([id, key, failures + 1, createdAt, zxid, this.#caller ?? caller])
+    const seen = show([
+      run.id,
+      run.key,
+      run.attempt,
+      run.createdAt,
+      run.token ?? zxid,
+      caller,
+      run.name,
+      run.update,
+    ])
+    const { id, key, failures, createdAt, name, update } = item
+    const wanted = show([
+      id,
+      key,
+      failures + 1,
+      createdAt,
+      zxid,
+      this.#caller ?? caller,
+      name,
+      update,
+    ])
     ensure(seen === wanted, () => `${item.data} has got ${seen}, but the model has ${wanted}`)
     this.#started.add(run)
     this.#running.set(item.number, run)
     this.#outcomes.onLock(run)
   }
 
-  #changeRun(change: Extract<Change, { run: string }>): void {
+  #changeRun(change: Exclude<Extract<Change, { run: string }>, { kind: 'update' }>): void {
     const model = this.#model
     const { data, kind } = change
     const item = [...model.items, ...model.cancelled].find((one) => one.data === data)
@@ -366,7 +432,7 @@ class Replay {
     )
     if (take === undefined || run !== undefined) return this.#outcomes.complete(item, run, kept)
     changedBy(take).push(item)
-    this.#progress.onTake()
+    this.#progress.onTake(item)
     this.#model.done(item)
   }
 
@@ -377,9 +443,10 @@ class Replay {
 
 function compareJobs({ unfinished, dead, completed }: Jobs, model: QueueModel): void {
   const rows = model.inOrder().map((item): Row => {
-    const { data, id, key, priority, createdAt, failures, deaths } = item
+    const { data, update, name, id, key, priority, createdAt, failures, deaths, isAwaited } = item
     const [delayMs, run] = [Math.max(item.dueAt - model.now, 0), item.holder?.run]
-    return { data, id, key, priority, createdAt, failures, deaths, delayMs, run }
+    const own = { data, update, name, id, key, priority }
+    return { ...own, createdAt, failures, deaths, delayMs, run, isAwaited }
   })
   compare('the unfinished jobs', unfinished, rows, (row) => Object.values(row).join())
   const dataOf = ({ data }: Item): string => data

@@ -27,7 +27,7 @@ export interface Span {
 /** Returns the states that a call may report for this version of an item. */
 export function statesOf(item: Item, { models, times }: Span): Set<AnyState> {
   const states = new Set<AnyState>()
-  if (item.completion) return states.add('completed')
+  if (item.completion) return item.isAwaited ? states : states.add('completed')
   for (const model of models) {
     if (model.deadLetters.includes(item)) return states.add('dead')
     if (!model.items.includes(item)) continue
@@ -133,27 +133,33 @@ function hasOwnProgress({ state, progress }: Listed, { ownProgress = [] }: Span)
 }
 
 function listedOf(item: Item, model: QueueModel, now: number): Listed {
-  const { data, id, key, priority, completion } = item
+  const { data, update, name, id, key, priority, completion } = item
   const isDead = model.deadLetters.includes(item)
   const state = completion ? 'completed' : isDead ? 'dead' : model.stateOf(now, item)
   const attempts = completion?.attempts ?? item.failures
   const dueAt = state === 'delayed' ? item.dueAt : undefined
   const progress = state === 'waiting' ? undefined : item.progress
-  return { data, id, key, priority, state, attempts, progress, dueAt, completion }
+  return { data, update, name, id, key, priority, state, attempts, progress, dueAt, completion }
 }
 
 /** The fields of an item that has changed during the call may come from different versions. */
 function listedProblem(listed: Listed, versions: Item[], span: Span): string | undefined {
   const { data, id, key, priority, attempts, state, dueAt } = listed
   const isSame = (item: Item): boolean =>
-    item.data === data && item.id === id && item.key === key && item.priority === priority
+    item.data === data &&
+    item.name === listed.name &&
+    item.id === id &&
+    item.key === key &&
+    item.priority === priority
   const [item] = versions.filter(isSame)
   if (item === undefined) return `the model has no such item as ${data} (${show(versions)})`
   const own = versions.filter(({ number }) =>
     versions.some((one) => one.number === number && isSame(one)),
   )
   if (state === 'completed') {
-    const isKept = own.some(({ completion }) => isDeepStrictEqual(completion, listed.completion))
+    const isKept = own.some(
+      (one) => !one.isAwaited && isDeepStrictEqual(one.completion, listed.completion),
+    )
     return isKept ? undefined : `the model has ${show(own.at(-1))}`
   }
   // The job of a crashed process shows no progress.

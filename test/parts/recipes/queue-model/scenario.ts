@@ -57,7 +57,16 @@ export interface Scenario {
     readonly retentions: readonly (Retention | undefined)[]
     readonly chances: Readonly<Record<OutcomeFeature, number>>
   }
+  /** Set if the program uses names, bulk adds, updates, removals in any state, and listeners. */
+  readonly extras?: {
+    /** Each job draws its name from these, and each worker the names that it knows. */
+    readonly jobNames: readonly (string | undefined)[]
+    readonly workerNames: readonly (readonly string[] | undefined)[]
+    readonly chances: Readonly<Record<ExtraFeature, number>>
+  }
 }
+
+export type ExtraFeature = 'putAll' | 'maxLength' | 'update' | 'purge'
 
 export type OutcomeFeature = 'result' | 'progress' | 'cancelRunning' | 'acknowledge' | 'clear'
 
@@ -81,11 +90,38 @@ type Feature =
   | 'bury'
   | 'followUp'
 
-/** Two seeds of five have `outcomes`. */
+/** Two seeds of five have `outcomes`, and each third one has `extras`. */
 export function scenarioOf(seed: number): Scenario {
   const dice = new Random(seed).fork('scenario')
-  const scenario = basicScenario(dice)
-  return seed % 5 === 0 || seed % 5 === 3 ? withOutcomes(scenario, dice) : scenario
+  const basic = basicScenario(dice)
+  const hasExtras = seed % 3 === 0
+  const hasOutcomes = seed % 5 === 0 || seed % 5 === 3 || (hasExtras && seed % 5 === 1)
+  const scenario = hasOutcomes ? withOutcomes(basic, dice) : basic
+  return hasExtras ? withExtras(scenario, dice) : scenario
+}
+
+function withExtras(scenario: Scenario, dice: Random): Scenario {
+  const { way, outcomes, consumers } = scenario
+  const hasNames = way === 'consume' && dice.chance(0.7)
+  const keepsNothing = outcomes !== undefined && dice.chance(0.6)
+  return {
+    ...scenario,
+    ...(keepsNothing && { outcomes: { ...outcomes, retentions: [undefined] } }),
+    consumers: hasNames ? Math.max(consumers, 2) : consumers,
+    extras: {
+      jobNames: dice.pick([
+        ['a', 'b'],
+        ['a', 'a', 'a', 'b', 'b', 'b', 'c', undefined],
+      ]),
+      workerNames: hasNames ? [['a'], ['b'], ['a', 'b'], ['b', 'c', 'a'], undefined] : [undefined],
+      chances: {
+        putAll: dice.pick([0.1, 0.3]),
+        maxLength: dice.pick([0.2, 0.7]),
+        update: way === 'consume' ? dice.pick([0.2, 0.8]) : 0,
+        purge: dice.pick([0, 0.1, 0.3]),
+      },
+    },
+  }
 }
 
 function withOutcomes(scenario: Scenario, dice: Random): Scenario {

@@ -1,3 +1,4 @@
+// oxlint-disable max-lines -- the roles share the dice and the counts of one run
 /**
  * The program that uses the queue: producers, editors that replace one id all the time, consumers,
  * and an operator. Each is a *role*, which one session after the other takes over. So the load does
@@ -6,12 +7,17 @@
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
 import { codeOf } from '../../../../lib/core/base/kind.js'
 import type { Random } from '../../../../lib/core/base/random.js'
+import { Job } from '../../../../lib/open/job.js'
+import type { JobHost } from '../../../../lib/open/job.js'
 import type { QueueItem } from '../../../../lib/recipes/index.js'
+import { ATTEMPT_LISTENER } from '../../../../lib/recipes/queue/working/consume-options.js'
+import { partsOf } from './history.js'
 import type { History, Run, Consumer } from './history.js'
 import type { PutOptions } from './model.js'
+import { watch } from './notices.js'
 import { ENOUGH, UNSTORABLE } from './recorded-queue.js'
 import type { RecordedQueue } from './recorded-queue.js'
-import type { Operation, OutcomeFeature, Scenario } from './scenario.js'
+import type { ExtraFeature, Operation, OutcomeFeature, Scenario } from './scenario.js'
 
 /** Producers put nothing new into a longer queue, because the run must drain it in the end. */
 const BACKLOG_MAX = 25
@@ -54,6 +60,7 @@ export class Workload {
       ...times(scenario.consumers, () => (queue) => this.#takeItems(queue)),
       (queue) => this.#operate(queue),
       ...times(scenario.outcomes ? 2 : 0, () => (queue) => this.#follow(queue)),
+      ...times(scenario.extras ? 2 : 0, () => (queue) => watch(queue, history, dice)),
     ]
   }
 
@@ -64,6 +71,16 @@ export class Workload {
   #uses(feature: OutcomeFeature): boolean {
     const { outcomes } = this.#scenario
     return outcomes !== undefined && this.#dice.chance(outcomes.chances[feature])
+  }
+
+  #adds(feature: ExtraFeature): boolean {
+    const { extras } = this.#scenario
+    return extras !== undefined && this.#dice.chance(extras.chances[feature])
+  }
+
+  #someName(): string | undefined {
+    const { extras } = this.#scenario
+    return extras && this.#dice.pick(extras.jobNames)
   }
 
   // The producers.
@@ -93,7 +110,7 @@ export class Workload {
 
   #replace(queue: RecordedQueue, id: string): Promise<unknown> {
     const key = this.#chance('key') ? id : undefined
-    return this.#put(queue, { id, key, replace: true }, false)
+    return this.#put(queue, { id, key, name: this.#someName(), replace: true }, false)
   }
 
   #isAhead({ user }: RecordedQueue, factor: number): boolean {
@@ -106,6 +123,9 @@ export class Workload {
     const key = this.#keyOf(id)
     const calls = Array.from({ length: dice.pick([1, 1, 2, 3, 5]) }, () => {
       const target = dice.chance(0.8) ? id : this.#someId()
+      if (this.#adds('purge')) return queue.byId('purge', target)
+      if (this.#adds('putAll') && this.#backlog <= BACKLOG_MAX)
+        return this.#putAll(queue, target, isFailing)
       if (this.#chance('cancel'))
         return this.#uses('cancelRunning')
           ? queue.cancelRunning(target)
@@ -133,6 +153,7 @@ export class Workload {
       const id = dice.pick([...this.given.values(), undefined])?.id ?? this.#someId()
       if (this.#uses('result')) this.#awaitResult(queue, id)
       if (this.#uses('cancelRunning')) await queue.cancelRunning(id)
+      else if (this.#adds('purge')) await queue.byId('purge', id)
       await queue.get(id)
       if (dice.chance(0.2)) await queue.list(dice.pick(['running', 'completed'] as const))
       if (this.#uses('clear')) await queue.changeAll('completed', this.#someFilter())
@@ -157,6 +178,7 @@ export class Workload {
     const hasOwnRetries = this.#chance('ownRetries')
     return {
       id,
+      name: this.#someName(),
       key: this.#chance('key') ? `key${dice.integer(this.#scenario.keys)}` : undefined,
       replace: (id !== undefined && this.#chance('replace')) || undefined,
       delay: this.#chance('delay') ? dice.integer(dice.pick([1, 20, 600, 4000])) : undefined,
@@ -167,22 +189,42 @@ export class Workload {
   }
 
   #put(queue: RecordedQueue, options: PutOptions, isFailing: boolean): Promise<unknown> {
+    const data = this.#newData(options, isFailing)
+    return queue.put(data, options, this.#chance('timeout') ? this.#dice.range(1, 40) : undefined)
+  }
+
+  /** Ids repeat within the call, and the bound is near the length of the queue. */
+  #putAll(queue: RecordedQueue, id: string, isFailing: boolean): Promise<unknown> {
+    const dice = this.#dice
+    const maxLength = this.#adds('maxLength')
+      ? dice.range(1, Math.max(this.#backlog, 0) + 6)
+      : undefined
+    const jobs = Array.from({ length: dice.range(1, 4) }, () => {
+      const own = this.#chance('id') ? dice.pick([id, this.#someId()]) : undefined
+      const options = { ...this.#putOptions(own), replace: undefined }
+      return { data: this.#newData(options, isFailing), options }
+    })
+    return queue.putAll(jobs, maxLength)
+  }
+
+  #newData({ id }: PutOptions, isFailing: boolean): string {
     const data = `job${this.#puts.size}`
     this.#puts.set(data, { isFailing })
-    this.#backlog += Number(options.id === undefined)
-    return queue.put(data, options, this.#chance('timeout') ? this.#dice.range(1, 40) : undefined)
+    this.#backlog += Number(id === undefined)
+    return data
   }
 
   // The consumers.
 
   async #takeItems(queue: RecordedQueue): Promise<void> {
     const { user, caller } = queue
-    const { way, concurrency, rate, hasTurnover, outcomes } = this.#scenario
+    const { way, concurrency, rate, hasTurnover, outcomes, extras } = this.#scenario
     const keepCompleted = outcomes && this.#dice.pick(outcomes.retentions)
     const consumer = {
       caller,
       concurrency,
       usesConsume: way === 'consume',
+      names: extras && this.#dice.pick(extras.workerNames),
       rateMs: rate?.interval ?? 0,
       keepCompleted,
       timeoutMs: way === 'consume' ? this.#scenario.timeout : undefined,
@@ -192,7 +234,8 @@ export class Workload {
     if (way === 'consume') {
       const { retries, timeout } = this.#scenario
       const onError = (): void => undefined
-      const options = { ...retries, concurrency, timeout, rate, keepCompleted, onError }
+      const host = extras && { [ATTEMPT_LISTENER]: hostOf(consumer) }
+      const options = { ...retries, ...host, concurrency, timeout, rate, keepCompleted, onError }
       const job = (_: Buffer, item: Item): Promise<unknown> => this.#work(queue, consumer, item)
       await this.ask(queue, consumer, goesOn, (signal) =>
         queue.queue.withResults().consume(job, { ...options, signal }),
@@ -250,10 +293,10 @@ export class Workload {
 
   /** Records that the program has got an item. */
   start(queue: RecordedQueue, consumer: Consumer, item: Item): Run {
-    const { id, key, attempt } = item
+    const { name, id, key, attempt } = item
     const number = (this.#runs += 1)
     const token = number % 3 === 0 ? item.token : undefined
-    const seen = { data: String(item.data), id, key, attempt, number, token }
+    const seen = { ...partsOf(item.data), name, id, key, attempt, number, token }
     const run: Run = {
       ...seen,
       createdAt: item.createdAt.getTime(),
@@ -280,6 +323,7 @@ export class Workload {
       : jobMs * (0.3 + 1.4 * dice.next())
     if (this.#uses('progress')) await this.#report(queue, item, run, durationMs)
     else await queue.user.sleep(durationMs)
+    if (this.#adds('update')) await this.#update(queue, item as Job, run)
     if (run.ending !== undefined) {
       run.overranUntil = queue.user.now
       return 'too late'
@@ -300,6 +344,17 @@ export class Workload {
     if (!returns && item.held) await (ending === 'done' ? item.done() : item.bury('broken'))
     else if (consumer.usesConsume) return this.#succeed(run)
     return undefined
+  }
+
+  /** An update that is not awaited races with the end of the job. */
+  async #update(queue: RecordedQueue, job: Job, run: Run): Promise<void> {
+    const updates = Array.from({ length: this.#dice.pick([1, 1, 2]) }, (_, at) =>
+      queue.update(job, `${run.number}.${at}`).catch((error: unknown) => {
+        const isOver = ['NO_NODE', 'CONNECTION_LOSS', 'ETIMEDOUT'].includes(String(codeOf(error)))
+        if (!isOver) this.#onError(queue, error)
+      }),
+    )
+    if (this.#dice.chance(0.5)) await Promise.all(updates)
   }
 
   /** Draws and records the result of a job. */
@@ -392,6 +447,19 @@ export class Workload {
 }
 
 const CLEARED = ['waiting', 'delayed', 'dead'] as const
+
+/** What `open` adds to a worker. */
+function hostOf(consumer: Consumer): JobHost {
+  const host: JobHost = {
+    owner: consumer,
+    names: consumer.names,
+    encode: String,
+    createItem: (attempt, attemptsMax) => new Job(attempt, attemptsMax, host),
+    onCompleted: () => undefined,
+    onFailed: () => undefined,
+  }
+  return host
+}
 
 /** Records a timeout or a cancellation. */
 function listen({ user }: RecordedQueue, { signal }: Item, run: Run): void {
