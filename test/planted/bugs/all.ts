@@ -11,7 +11,7 @@ import { FEWER_WRITES } from './fewer-writes.js'
 import { HANDOVER } from './handover.js'
 import { ORDERLY_ENDS } from './orderly-ends.js'
 import { PLATFORM } from './platform.js'
-import { QUEUE_RULES, QUEUE_WORKERS } from './queue.js'
+import { QUEUE_CALLS, QUEUE_RULES, QUEUE_WORKERS } from './queue.js'
 import { QUOTAS } from './quotas.js'
 import { RECIPES } from './recipes.js'
 import { REPLICA } from './replica.js'
@@ -34,6 +34,7 @@ export const GROUPS: Readonly<Record<string, readonly Bug[]>> = {
   platform: PLATFORM,
   recipes: RECIPES,
   'queue-rules': QUEUE_RULES,
+  'queue-calls': QUEUE_CALLS,
   'queue-workers': QUEUE_WORKERS,
   'orderly-ends': ORDERLY_ENDS,
   quotas: QUOTAS,

@@ -16,7 +16,17 @@ function bug(
 }
 
 function rule(name: string, description: string, from: string, to: string): Bug {
+  return bug(name, description, ['table/job-rules', from, to], TABLE_TEST)
+}
+
+/** For the rules that are applied without a method of their own. */
+function tableRule(name: string, description: string, from: string, to: string): Bug {
   return bug(name, description, ['table/job-table', from, to], TABLE_TEST)
+}
+
+/** For the rules that the property `queue` guards. */
+function modelRule(name: string, description: string, from: string, to: string, seed: number): Bug {
+  return bug(name, description, ['table/job-rules', from, to], seedOf('queue', seed))
 }
 
 function seedOf(name: string, seed: number): Check {
@@ -31,7 +41,7 @@ export const QUEUE_RULES: readonly Bug[] = [
     'false',
   ),
   rule('no-max-length', 'a put ignores the bound of the length', '>= maxLength', '< 0'),
-  rule(
+  tableRule(
     'numbers-remembered',
     'an empty table remembers its last number',
     'this.jobs.size === 0',
@@ -65,7 +75,7 @@ export const QUEUE_RULES: readonly Bug[] = [
     'false',
   ),
   rule('take-too-many', 'a take gets all offered jobs', 'taken.length < count', 'true'),
-  rule(
+  tableRule(
     'pause-shortened',
     'a pause shortens a longer one',
     'Math.max(this.pausedUntil, this.time',
@@ -98,7 +108,7 @@ export const QUEUE_RULES: readonly Bug[] = [
     'job.crash.survivals === job.crashes',
     'false',
   ),
-  rule('excuse-lost', 'an excuse is not stored', 'isExcused: true', ''),
+  tableRule('excuse-lost', 'an excuse is not stored', 'isExcused: true', ''),
   rule(
     'dead-letter-lost',
     'a job is deleted instead of becoming a dead letter',
@@ -111,13 +121,13 @@ export const QUEUE_RULES: readonly Bug[] = [
     'if (delayMs !== null) this.#moveToEnd',
     'if (false) this.#moveToEnd',
   ),
-  rule(
+  tableRule(
     'leave-frees-all',
     'an owner that leaves releases the jobs of others',
-    'command[1]) this.#release',
-    'run.owner) this.#release',
+    'command[1]) this.release',
+    'run.owner) this.release',
   ),
-  rule('progress-lost', 'progress is not stored', '{ progress: command[3] }', '{}'),
+  tableRule('progress-lost', 'progress is not stored', '{ progress: command[3] }', '{}'),
   rule('cancel-running', 'a plain cancel removes a running job', '!evenIfRunning', 'false'),
   rule('cancelled-run-counts', 'a cancelled job is completed', 'if (isCancelled)', 'if (false)'),
   rule(
@@ -126,13 +136,13 @@ export const QUEUE_RULES: readonly Bug[] = [
     "job.state === 'completed'",
     'false',
   ),
-  rule(
+  tableRule(
     'remove-any-state',
     'a clear removes a job that has started since',
     'job?.state === command[3]',
     'job !== undefined',
   ),
-  rule(
+  tableRule(
     'hasten-twice',
     'each worker shortens a backoff again',
     '(job?.retryDelayMs ?? 0) > command[4]',
@@ -152,6 +162,153 @@ export const QUEUE_RULES: readonly Bug[] = [
     'a checkpoint has a take that came after its position',
     "this.beforeChange(job); job.state = 'running'",
     "job.state = 'running'",
+  ),
+]
+
+/** Names, bulk adds, updates, removals, awaited results and events. */
+export const QUEUE_CALLS: readonly Bug[] = [
+  modelRule(
+    'bulk-unbounded',
+    'a bulk add ignores the bound of the length',
+    'this.#unfinished + count > maxLength',
+    'this.#unfinished >= maxLength',
+    6,
+  ),
+  modelRule(
+    'bulk-counts-duplicates',
+    'the duplicates of a bulk add need room',
+    'id === null || !this.byId.has(id)',
+    'true',
+    6,
+  ),
+  modelRule(
+    'bulk-counts-id-twice',
+    'an id that a bulk add has twice needs room twice',
+    'put[2] ?? put',
+    'put',
+    6,
+  ),
+  modelRule(
+    'bulk-of-duplicates-refused',
+    'a full queue refuses a bulk add that adds nothing',
+    'count > 0 &&',
+    '',
+    6,
+  ),
+  modelRule('update-lost', 'an update is not stored', '!job.run.isReplaced', 'false', 6),
+  modelRule(
+    'update-undoes-replace',
+    'an update overwrites a replacement',
+    '!job.run.isReplaced',
+    'true',
+    6,
+  ),
+  bug(
+    'update-of-any-run',
+    'an attempt that has lost its job can update it',
+    [
+      'table/job-table',
+      'this.update(this.inRun(command[2], command[3])',
+      'this.update([...this.running].find((job) => job.number === command[2])',
+    ],
+    seedOf('queue', 6),
+  ),
+  modelRule(
+    'replace-keeps-name',
+    'a replacement keeps the name',
+    'this.setOptions(job, options ?? undefined)',
+    'this.setOptions(job, { ...options, name: job.options?.name })',
+    6,
+  ),
+  modelRule(
+    'purge-spares-running',
+    'a removal leaves a running job',
+    'this.cancel(this.byId.get(id), true)',
+    'this.cancel(this.byId.get(id), false); if (this.byId.has(id)) return true',
+    6,
+  ),
+  modelRule(
+    'purge-leaves-ended',
+    'a removal takes only the last ended job',
+    'job !== undefined; job = this.find(id))',
+    'job !== undefined; job = undefined)',
+    6,
+  ),
+  modelRule('mark-lost', 'the mark of a waiting call is not stored', 'job.isAwaited = true', '', 6),
+  modelRule(
+    'awaited-without-result',
+    'an awaited job is completed without its result',
+    'needsNote && note === undefined',
+    'false',
+    6,
+  ),
+  modelRule(
+    'kept-result-hidden',
+    'a kept result is hidden because a call has waited for it',
+    'job.isAwaited = needsNote === true',
+    '',
+    78,
+  ),
+  bug(
+    'awaited-result-stays',
+    'an awaited result never expires',
+    ['table/job-table', 'count < EXPIRED_MAX', 'false'],
+    seedOf('queue', 6),
+  ),
+  bug(
+    'awaited-result-early',
+    'an awaited result expires early',
+    ['table/commands', 'AWAITED_MS = 60', 'AWAITED_MS = 5'],
+    seedOf('queue', 6),
+  ),
+  bug(
+    'awaited-result-shown',
+    'the id of an awaited result gives it to a later call',
+    ['table/job-records', "job.state === 'completed' && job.isAwaited", 'false'],
+    seedOf('queue', 6),
+  ),
+  bug(
+    'checkpoint-without-mark',
+    'a checkpoint lacks the mark of a waiting call',
+    ['table/job', "'isAwaited',", ''],
+    seedOf('queue', 6),
+  ),
+  bug(
+    'marked-job-forgotten',
+    'a call looks for its job by the id, although its mark has found it',
+    ['results', 'number > 0 ?', 'false ?'],
+    seedOf('queue', 63),
+  ),
+  bug(
+    'unknown-name-starts',
+    'a worker starts a job that has got another name since the offer',
+    ['working/dispatcher', '|| !isKnown', ''],
+    seedOf('queue', 12),
+  ),
+  bug(
+    'name-ignored',
+    'a worker takes only the jobs of its first name',
+    ['table/job-order', 'names.map((name)', 'names.slice(0, 1).map((name)'],
+    seedOf('queue', 45),
+  ),
+  bug(
+    'names-unordered',
+    'the jobs of one name go before those of another',
+    ['table/job-order', 'compare(first, best.first) < 0', 'false'],
+    seedOf('queue', 45),
+  ),
+  bug(
+    'old-events',
+    'a listener gets the outcomes from before its call',
+    ['outcomes', '!this.hasBegun ||', ''],
+    seedOf('queue', 6),
+  ),
+  modelRule(
+    'dead-letter-without-event',
+    'a dead letter causes no event',
+    "this.end(job, 'dead'); this.listener?.onOutcome?.(job, false)",
+    "this.end(job, 'dead')",
+    6,
   ),
 ]
 

@@ -33,7 +33,7 @@ export const QUOTAS: readonly Bug[] = [
     name: 'max-length-counts-dead',
     description: 'dead letters count towards `maxLength`',
     edits: [
-      ['recipes/queue/table/job-table.js', 'this.jobs.size - this.dead.size', 'this.jobs.size'],
+      ['recipes/queue/table/job-rules.js', 'this.jobs.size - this.dead.size', 'this.jobs.size'],
     ],
     checks: [TIGHT_SPACE],
   },
