@@ -49,14 +49,15 @@ export interface Row<S> {
 export const TENANTS: readonly string[] = ['ann', 'bob']
 
 export const EXEMPT: Readonly<Record<string, string>> = {
-  'Coordinator.off Coordinator.removeWatches GroupMembership.off LiveObject.off PersistentEphemeral.off QueueWorker.off ReplicaHandle.off Store.off Workers.off':
+  'Coordinator.off Coordinator.removeWatches GroupMembership.off LiveObject.off PersistentEphemeral.off QueueWorker.off ReplicaHandle.off SharedQueue.off Store.off Workers.off':
     'the function only identifies what to remove',
-  'Coordinator.on GroupMembership.on LiveObject.on PersistentEphemeral.on QueueWorker.on QueueWorker.once ReplicaHandle.on Store.on Workers.on':
+  'Coordinator.on GroupMembership.on LiveObject.on PersistentEphemeral.on QueueWorker.on QueueWorker.once ReplicaHandle.on SharedQueue.on SharedQueue.once Store.on Workers.on':
     'each event has its own row',
   'Coordinator.addWatch Lockable.with': 'abstract; the classes that implement it have rows',
   'Shared.queue Shared.settings Shared.store Shared.topic':
     'the rows of `ValidateOptions.validate` cover them',
-  'QueueWithResults.consume SharedQueueWithResults.work': 'other types of methods that have rows',
+  'QueueWithResults.consume CallsWithResults.work CallsWithResults.on CallsWithResults.once CallsWithResults.off CallsWithNames.work':
+    'other types of methods that have rows',
   'Base createAdapter createStore': 'the function is a result, which the library does not call',
   'gracefulShutdown ShutdownOptions.server ShutdownOptions.cleanup':
     'they run once, as the process exits; test/system/process/shutdown.slow.test.ts checks their context',
@@ -163,6 +164,16 @@ export const VIRTUAL_ROWS: readonly Row<VirtualScene>[] = [
       const job = (value: unknown): unknown => value === 0 || fail()
       const worker = tenant.run('stranger', () => queue.work(job, { attempts: 1 }))
       worker.on('completed', completed).on('failed', failed)
+    },
+    provoke: ({ other }) => each((name) => times(2, (n) => other.queue(name).put(n))),
+  },
+  {
+    of: 'QueueEvents.completed QueueEvents.failed',
+    async give({ zk }, name, completed, failed) {
+      const queue = (await vivarium.open({ session: zk, onError: asIs })).queue(name)
+      const job = (value: unknown): unknown => value === 0 || fail()
+      tenant.run('stranger', () => queue.work(job, { attempts: 1 }))
+      queue.on('completed', completed).on('failed', failed)
     },
     provoke: ({ other }) => each((name) => times(2, (n) => other.queue(name).put(n))),
   },

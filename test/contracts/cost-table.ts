@@ -17,7 +17,7 @@ import type { Kind } from './stage.js'
 
 const EXEMPT = {
   'It only gives another type to a queue or to its method.':
-    'Queue.withResults SharedQueue.withResults QueueWithResults.consume SharedQueueWithResults.work ResultMethods.{result,get,list,clear}',
+    'Queue.withResults SharedQueue.{withResults,withNames} QueueWithResults.consume CallsWithResults.{work,on,once,off} CallsWithNames.{put,add,addAll,schedule,work,get,list} ResultMethods.{result,get,list,clear}',
   'It starts or administers a process, and has no item or key.':
     'admin backup checkBackup restore connect ensemble gracefulShutdown join ready serve startWorkers VivariumModule.{forRoot,forRootAsync} Cron InjectQueue Process Processor getQueueToken SessionOpener.openSession Coordinator.constructor Coordinator.nextSession',
   'It converts its arguments, and reads no state.':
@@ -27,7 +27,7 @@ const EXEMPT = {
   'It returns a field of the object.': `Coordinator.{id,timeout,state,alive,endReason,draining,resumes,current,patient,clock}
     LiveObject.live Config.{version,fault} GroupMembership.live
     Membership.{session,token,held,lost} PersistentEphemeral.{session,token}
-    QueueItem.{path,id,key,session,token,attempt,isLastAttempt,createdAt,held,lost,signal}`,
+    QueueItem.{path,name,id,key,session,token,attempt,isLastAttempt,createdAt,held,lost,signal}`,
 }
 
 /**

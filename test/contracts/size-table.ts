@@ -27,7 +27,7 @@ const LONG = 100_000
 
 const EXEMPT = {
   'It only gives another type to a queue or to its method.':
-    'Queue.withResults SharedQueue.withResults QueueWithResults.consume SharedQueueWithResults.work ResultMethods.{result,get,list,clear}',
+    'Queue.withResults SharedQueue.{withResults,withNames} QueueWithResults.consume CallsWithResults.{work,on,once,off} CallsWithNames.{put,add,addAll,schedule,work,get,list} ResultMethods.{result,get,list,clear}',
   'It starts or administers a process. Backups and restores are steps of each row.':
     'admin backup checkBackup restore connect ensemble gracefulShutdown join open ready serve startWorkers VivariumModule.{forRoot,forRootAsync} Cron InjectQueue Process Processor getQueueToken SessionOpener.openSession Coordinator.constructor',
   'It converts its arguments, and stores nothing.': `decodeName encodeName AclBuilders.{world,digest,ip}
@@ -41,8 +41,8 @@ const EXEMPT = {
     Cache.{constructor,ready,size,get,has,keys,values,entries,forEach,[Symbol.iterator]}
     Config.{ready,value,version,fault,[Symbol.asyncIterator]} ConfigSet.{ready,values,[Symbol.asyncIterator]} Counter.{ready,value}
     GroupMembership.{ready,members,live,on,off} Membership.{session,token,held,lost} PersistentEphemeral.{ready,session,token,on,off}
-    Queue.{counts,get,result,list,isPaused,deadLetters,schedules} SharedQueue.{counts,get,result,list,isPaused,deadLetters,schedules}
-    QueueItem.{path,id,key,session,token,attempt,isLastAttempt,createdAt,held,lost,signal}
+    Queue.{counts,get,result,list,isPaused,deadLetters,schedules} SharedQueue.{counts,get,result,list,isPaused,deadLetters,schedules,on,once,off}
+    QueueItem.{path,name,id,key,session,token,attempt,isLastAttempt,createdAt,held,lost,signal}
     Store.{ready,size,get,has,entry,keys,values,entries,on,off,[Symbol.iterator]} SharedStore.{get,has,entry,keys,entries,onChange}
     RateLimiter.{ready,peek} SharedLimit.peek SharedSettings.{value,onChange} Shared.scheduleState fetchScheduleState
     Topic.subscribe SharedTopic.subscribe Subscription.ready RunningSubscription.ready
@@ -51,7 +51,7 @@ const EXEMPT = {
     Coordinator.{delete,deleteRecursive,removeQuota} Transaction.delete Barrier.{open,close} DoubleBarrier.{enter,leave}
     Counter.{add,set} LockBase.{acquire,tryAcquire,with} Lockable.{acquire,tryAcquire,with} WriteHandle.downgrade
     Queue.{cancel,runNow,unschedule,pause,resume,retryAll,clear,take,takeLocked}
-    SharedQueue.{cancel,runNow,unschedule,pause,resume,retryAll,clear} QueueItem.{done,requeue}
+    SharedQueue.{cancel,remove,runNow,unschedule,pause,resume,retryAll,clear} QueueItem.{done,requeue}
     DeadLetter.{retry,delete} SharedDeadLetter.{retry,delete} Store.{touch,delete,clear} SharedStore.{touch,delete,clear}
     RateLimiter.{acquire,tryAcquire,refund,reset} SharedLimit.{refund,reset} Shared.requestRun requestRun
     KeyvStore.{delete,clear} SessionStore.{touch,destroy,clear} RateLimitStore.{decrement,resetKey,resetAll} FastifyStore.decr`,

@@ -45,6 +45,19 @@ export async function results({
   await one('SharedQueue.result: times out beside waiting calls', () =>
     assert.rejects(queue.result(middle, { timeout: 100 })),
   )
+  const listener = (): void => undefined
+  await one('SharedQueue.{on,once,off}', () => {
+    queue.once('failed', listener).off('failed', listener).on('completed', listener)
+    return world.advance(100)
+  })
+  await one('Job.update: in a worker for one name', async () => {
+    await queue.add(0, { name: 'rare' })
+    let named: { stop(): Promise<void> } | undefined
+    await new Promise(
+      (resolve) => (named = queue.work({ rare: (_, job) => job.update(1).then(resolve) })),
+    )
+    await named!.stop()
+  })
   const worker = await all('SharedQueue.work: keeps each result', async () => {
     const keeping = work(2 * names.length)
     await Promise.all(waiting)

@@ -89,6 +89,11 @@ export async function queue(bench: Bench): Promise<void> {
 
   const aboutOne = async (where: string): Promise<void> => {
     await one(`SharedQueue.add: ${where}`, () => named.add('0', LAST))
+    await one(`SharedQueue.addAll: ${where}`, () =>
+      named.addAll([{ value: '0', ...LAST }], { maxLength: 1e9 }),
+    )
+    for (const state of [...STATES, 'absent'])
+      await one(`SharedQueue.remove: ${state} id, ${where}`, () => named.remove(idIn(state)))
     for (const [owner, calls] of both) {
       const put = (options: object) => calls.put('0', options as PutOnceOptions)
       const row = (call: string, what: string, run: () => unknown): Promise<unknown> =>

@@ -436,6 +436,30 @@ export const ROWS: Readonly<Record<string, SizeRow>> = {
     ...queueRow('SharedQueue', 'value'),
     accept: ({ shared, name }, text) => shared.queue(name).add(text, { id: 'i', key: 'k' }),
   },
+  'SharedQueue.addAll: value': {
+    ...queueRow('SharedQueue', 'value'),
+    accept: ({ shared, name }, value) => shared.queue(name).addAll([{ value, id: 'i', key: 'k' }]),
+  },
+  'Job.update: value': {
+    ...queueRow('SharedQueue', 'value'),
+    async accept({ shared, name }, text) {
+      const queue = shared.queue(name)
+      let worker: { stop(): Promise<void> } | undefined
+      await queue.add('v', { id: 'i', key: 'k' })
+      await new Promise((resolve, reject) => {
+        worker = queue.work((_, job) =>
+          job
+            .update(text)
+            .then(resolve, reject)
+            .then(() => job.requeue({ delay: HOUR_MS })),
+        )
+      }).then(
+        () => worker!.stop(),
+        (error: unknown) => worker!.stop().then(() => Promise.reject(error)),
+      )
+      await queue.runNow('i')
+    },
+  },
   'Shared.queue: name': queueRow('SharedQueue', 'name'),
   'Queue.consume SharedQueue.work: result': outcomeRow('result'),
   'QueueItem.progress: value': outcomeRow('progress'),
