@@ -221,20 +221,21 @@ test('too many open sets close the oldest small ones, which remember their clock
   t.deepEqual([copy.aheadMs, copy.capacity.warned.ofLimit, writes.last?.position], [7, true, 0])
 })
 
-test('many keys load in slices, unless a listener, a batch or a synchronous read needs them', async (t) => {
+test('many keys load in slices, unless a listener, an earlier batch or a synchronous read needs them', async (t) => {
   const { world, zk, keysOf } = await start(t)
-  const rows: [(copy: KeyCopy) => unknown, keys: number][] = [
+  const rows: [(copy: KeyCopy) => unknown, keys: number, isEarly?: true][] = [
     [() => undefined, 1000],
     [(copy) => copy.listeners.add(() => undefined), 2001],
-    [(copy) => copy.expect('id'), 2001],
+    [(copy) => copy.expect('id'), 2001, true],
     [(copy) => copy.read(), 2001],
   ]
-  for (const [at, [need, keys]] of rows.entries()) {
+  for (const [at, [need, keys, isEarly]] of rows.entries()) {
     await zk.createPath(`/${at}/store-keys-0`, headOf(2001))
     const store = new Store(zk, `/${at}`, { consistency: 'local' })
     const { copy, reads } = keysOf(store.path)
+    if (isEarly) need(copy)
     const loading = copy.load()
-    need(copy)
+    if (!isEarly) need(copy)
     t.is(copy.load(), at === 0 ? loading : undefined)
     t.deepEqual([copy.table.rows.size, copy.isCurrent], [keys, at > 0])
     const reading = store.read(undefined, () => store.size)
