@@ -5,7 +5,7 @@
  * namespace. A longer one becomes `#` and its hash, and the whole key is stored beside the value.
  */
 import { createHash } from 'node:crypto'
-import { KEY_UNITS_MAX } from '../core/base/limits.js'
+import { KEY_UNITS_MAX, VALUE_BYTES_MAX } from '../core/base/limits.js'
 import { bytesOf } from '../app/api/bytes.js'
 import { toJson } from '../recipes/common/requests.js'
 import { JsonText, checkBeforeCopy } from '../recipes/store/store-values.js'
@@ -36,7 +36,7 @@ export function storedValueOf(key: string, value: unknown): unknown {
   checkBeforeCopy(value)
   if (bytes !== undefined) return { key, base64: Buffer.from(bytes).toString('base64') }
   // As a field, `undefined` would be left out without an error.
-  toJson(value)
+  toJson(value, VALUE_BYTES_MAX)
   return new JsonText({ key, value })
 }
 

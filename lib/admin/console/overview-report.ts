@@ -6,7 +6,7 @@ import type { Session } from '../../app/session/session.js'
 import { wholeState } from '../../app/view/whole-state.js'
 import { nameOf } from '../../core/protocol/path.js'
 import { StateBudget } from '../../recipes/common/budgets.js'
-import { parseZnodeName } from '../../recipes/log/log-znodes.js'
+import { parseUploadName, parseZnodeName } from '../../recipes/log/log-znodes.js'
 import { inSlices } from '../slices.js'
 import { TreeQueues } from '../tree-queues.js'
 import { visibilityFor } from '../visibility.js'
@@ -72,6 +72,9 @@ export interface OverviewReport {
 interface Sizes {
   bytes: number
   readonly checkpoints: Map<number, number>
+  /** The chunks of large values. Those that are older than a checkpoint count as a part of it. */
+  readonly chunks: { readonly czxid: number; readonly dataLength: number }[]
+  checkpointZxid: number
 }
 
 interface Scan {
@@ -140,9 +143,12 @@ export async function overviewReport(session: Session, query: Query): Promise<Ov
       return [schedule, schedule.failures > 0 && 'failed', schedule.processes === 0 && 'noProcess']
     }),
     stores: await rowsOf(found.store.keys(), (path) => {
-      const { bytes, checkpoints } = found.store.get(path)!
+      const { bytes, checkpoints, chunks, checkpointZxid } = found.store.get(path)!
+      const largeBytes = chunks
+        .filter(({ czxid }) => czxid < checkpointZxid)
+        .reduce((sum, { dataLength }) => sum + dataLength, 0)
       const fullness =
-        Math.max(0, ...checkpoints.values()) /
+        (Math.max(0, ...checkpoints.values()) + largeBytes) /
         (OWN_STATE_SHARE * StateBudget.of(session).stateLimitBytes)
       return [{ bytes, fullness }, fullness >= NEARLY_FULL && 'nearlyFull']
     }),
@@ -167,13 +173,20 @@ async function scan(session: Session, queues: TreeQueues): Promise<Scan> {
     const recipe = recipeZnodeOf(path, znode)
     if (recipe === undefined) return
     if (recipe.kind === 'schedule') found.schedules.add(recipe.path)
-    const keys = parseZnodeName(name)
+    const keys = parseZnodeName(name) ?? parseUploadName(name)
     if (keys === undefined || keys.kind === 'queue') return
-    const sizes: Sizes = found[keys.kind].get(recipe.path) ?? { bytes: 0, checkpoints: new Map() }
+    const sizes: Sizes = found[keys.kind].get(recipe.path) ?? {
+      bytes: 0,
+      checkpoints: new Map(),
+      chunks: [],
+      checkpointZxid: 0,
+    }
     found[keys.kind].set(recipe.path, sizes)
-    const { dataLength } = znode.stat
+    const { czxid, dataLength } = znode.stat
     sizes.bytes += dataLength
-    if (keys.role !== 'batch')
+    if (keys.role === 'chunk') sizes.chunks.push({ czxid, dataLength })
+    if (keys.role === 'head') sizes.checkpointZxid = Math.max(sizes.checkpointZxid, czxid)
+    if (keys.role === 'head' || keys.role === 'part')
       sizes.checkpoints.set(keys.position, (sizes.checkpoints.get(keys.position) ?? 0) + dataLength)
   })
   // The znode of a worker names its queue, and is not below that queue.

@@ -172,8 +172,8 @@ export function rateOf(session: Session, path: string): RateReport | undefined {
 export function keysOf(session: Session, path: string, kind: LogKind): KeysReport | undefined {
   const place = { session, path, kind }
   try {
-    const { batches, others } = listLogZnodes(place)
-    const names = [...batches, ...others.map(({ name }) => name)]
+    const { batches, others, chunks } = listLogZnodes(place)
+    const names = [...batches, ...[...others, ...chunks].map(({ name }) => name)]
     if (names.length === 0) return undefined
     let bytes = 0
     for (const name of names) bytes += session.existsSync(joinPath(path, name))?.dataLength ?? 0

@@ -6,7 +6,7 @@
  */
 import { decodeName } from '../../app/api/names.js'
 import { parseContender } from '../../recipes/common/contenders.js'
-import { parseZnodeName } from '../../recipes/log/log-znodes.js'
+import { parseUploadName, parseZnodeName } from '../../recipes/log/log-znodes.js'
 import { PERMIT_LOGS } from '../../recipes/limits/permit-znodes.js'
 import { KAZOO_LABEL, LABEL, MESSAGES } from '../../recipes/common/znode-names.js'
 import type { ZnodeEntry } from '../../app/view/whole-state.js'
@@ -106,7 +106,8 @@ export function recipeZnodeOf(path: string, znode: ZnodeEntry): RecipeZnode | un
   if (path.startsWith('/zookeeper/crashes/')) return undefined
   const slash = path.lastIndexOf('/')
   if (path.startsWith('store-', slash + 1) || path.startsWith('limits-', slash + 1)) {
-    const kind = parseZnodeName(path.slice(slash + 1))?.kind
+    const last = path.slice(slash + 1)
+    const kind = (parseZnodeName(last) ?? parseUploadName(last))?.kind
     if (kind !== undefined)
       return { kind: kind === 'store' ? kind : 'rateLimiter', path: path.slice(0, slash) || '/' }
   }

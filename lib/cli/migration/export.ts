@@ -36,7 +36,8 @@ import {
   showsQueue,
   tooBusy,
 } from './queue-contents.js'
-import { hasKeys } from './store-times.js'
+import { hasKeys, isOfKeys } from './store-times.js'
+import { parseUploadName } from '../../recipes/log/log-znodes.js'
 import { sequenceOf, subtreeOf } from './subtree.js'
 import { EXPORT_END, EXPORT_HEADER, sequenceAfter } from './export-format.js'
 import { checkpointOf } from './export-keys.js'
@@ -223,7 +224,7 @@ class Export {
   async #readStore(
     first: Listing,
   ): Promise<{ listing: Listing; children: readonly Listing[] } | undefined> {
-    if (!first.children.some(hasKeys)) return undefined
+    if (!first.children.some(isOfKeys)) return undefined
     const { path } = first
     const { ephemerals } = this
     for (let reads = 1; reads <= READS_MAX; reads++) {
@@ -238,7 +239,7 @@ class Export {
           if (content !== undefined) children.push({ ...content.listing, content })
       }
       const read = new Set(children.map((child) => nameOf(child.path)))
-      if (listing.children.every((name) => read.has(name) || !hasKeys(name)))
+      if (listing.children.every((name) => read.has(name) || !isOfKeys(name)))
         return { listing, children: this.#withCheckpoints(children) }
       this.ephemerals = ephemerals
     }
@@ -247,6 +248,7 @@ class Export {
 
   /** Replaces the znodes that hold keys by one checkpoint for each kind (export-keys.ts). */
   #withCheckpoints(children: readonly Listing[]): readonly Listing[] {
+    const used = new Set<string>()
     let result = children
     for (const kind of ['store', 'limits'] as const) {
       const isOwn = ({ path }: Listing): boolean =>
@@ -260,7 +262,9 @@ class Export {
         stat,
       }))
       const stat = { ...first.stat, version: 0, aversion: 0, cversion: 0, numChildren: 0 }
-      const checkpoint = checkpointOf(kind, stored).map(({ path, data }): Listing => {
+      const { parts, largeIds } = checkpointOf(kind, stored)
+      for (const id of largeIds) used.add(id)
+      const checkpoint = parts.map(({ path, data }): Listing => {
         const listing = { path, children: [], stat }
         return {
           ...listing,
@@ -269,7 +273,10 @@ class Export {
       })
       result = [...result.filter((child) => !isOwn(child)), ...checkpoint]
     }
-    return result
+    return result.filter(({ path }) => {
+      const large = parseUploadName(nameOf(path))
+      return large?.kind !== 'store' || (large.role === 'chunk' && used.has(large.id))
+    })
   }
 
   async #childrenOf({ path: parent, children }: Listing): Promise<readonly Listing[]> {

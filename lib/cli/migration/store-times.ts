@@ -5,7 +5,7 @@
 import { nameOf } from '../../core/protocol/path.js'
 import { decodeCommands } from '../../recipes/store/key-commands.js'
 import type { StoredCommands } from '../../recipes/store/key-commands.js'
-import { parseZnodeName } from '../../recipes/log/log-znodes.js'
+import { parseUploadName, parseZnodeName } from '../../recipes/log/log-znodes.js'
 import type { CommandBatch, Part } from '../../recipes/log/log-znodes.js'
 import { ignore } from '../../app/api/ignored-errors.js'
 import type { ImportZnode } from './import-scan.js'
@@ -17,6 +17,12 @@ import type { ImportZnode } from './import-scan.js'
 export function hasKeys(name: string): boolean {
   const parsed = parseZnodeName(name)
   return parsed !== undefined && parsed.kind !== 'queue' && parsed.role !== 'lock'
+}
+
+/** Like `hasKeys`, but also true for a chunk of a large value, and for the record of its upload. */
+export function isOfKeys(name: string): boolean {
+  const large = parseUploadName(name)
+  return hasKeys(name) || (large?.kind === 'store' && large.role !== 'lease')
 }
 
 /** Describes what a store loses because the file has its batches. */

@@ -9,6 +9,10 @@ const MIB = 1024 * KIB
 
 /** Bytes of one znode's data. */
 export const DATA_BYTES_MAX: number = MIB
+/**
+ * Bytes of a value in a store, of a job, and of a job's result. Their logs store them in chunks.
+ */
+export const VALUE_BYTES_MAX: number = 8 * MIB
 /** Bytes (UTF-8) of one path. */
 export const PATH_BYTES_MAX: number = 4 * KIB
 /**

@@ -69,6 +69,8 @@ export interface Contents {
   readonly expiredKeys: number
   /** True if there are cached replies, and a new checkpoint would have to keep all of them. */
   readonly needsReplies: boolean
+  /** True if a writer has ended between the chunks of a large value. */
+  readonly hasAbandonedUpload?: boolean
 }
 
 /** True if a compaction would remove something. */
@@ -87,6 +89,7 @@ export function isDueInBackground(
   isQuiet: boolean,
   checkpointAgeMs: number,
 ): boolean {
+  if (contents.hasAbandonedUpload === true) return true
   if (isQuiet && contents.expiredKeys === contents.keys) return hasGarbage(contents)
   return contents.znodes === 'log' && checkpointAgeMs >= idleMsOf(contents.tableBytes)
 }

@@ -21,6 +21,7 @@ import {
   checkpointPath,
   createBatch,
   createCheckpointPart,
+  formatOf,
   listLogZnodes,
   lockPath,
   numberOf,
@@ -28,10 +29,11 @@ import {
   syncAhead,
   useReserve,
 } from './log-znodes.js'
-import type { ReadableLog } from './log-znodes.js'
+import type { LogZnodes, ReadableLog } from './log-znodes.js'
 import { multisOf, payloadBytesOf } from '../common/multis.js'
 import { INTERRUPTED, ignore, ignoring } from '../../app/api/ignored-errors.js'
 import { debugLogOf } from './debug-log.js'
+import { deleteAbandoned } from './uploads.js'
 
 /** A checkpoint's part has at most this many UTF-16 code units, unless it has a single item. */
 const PART_UNITS_MAX = 256 * 1024
@@ -72,6 +74,10 @@ export async function compact(
   copy.onOwnWrite(ctime, sentAt)
   try {
     await catchUp(log, copy)
+    if (copy.uploads.size > 0 && log.source.isExact) {
+      await deleteAbandoned(log, listLogZnodes(log))
+      await catchUp(log, copy)
+    }
     // The table and the list of znodes must be from the same point in time.
     if (!log.source.isExact) throw notReady(log.path)
     const snapshot = copy.read().snapshot()
@@ -146,16 +152,32 @@ export async function deleteOverflow(
       path,
       ROWS[log.kind],
     )
-    const { batches, others } = listLogZnodes(log)
+    const znodes = listLogZnodes(log)
+    const { batches, others } = znodes
     const names = [...batches.map((name) => ({ name, position: numberOf(name) })), ...others]
     names.sort((left, right) => left.position - right.position)
-    const ops = names.map(({ name }) => op.delete(joinPath(path, name)))
+    const ops = [
+      ...chunkDeletions(log, znodes),
+      ...names.map(({ name }) => op.delete(joinPath(path, name))),
+    ]
     try {
       for (const multi of multisOf(session, [], ops)) await send(log, multi)
     } catch (error) {
       if (codeOf(error) !== 'NO_NODE') throw error
     }
   }
+}
+
+/** Deletes the chunks in the log that belong to no upload, and to none of the large data `used`. */
+function chunkDeletions(
+  { path }: ReadableLog,
+  { chunks, uploads }: LogZnodes,
+  used?: ReadonlySet<string>,
+): Op[] {
+  const uploading = new Set(uploads.map(({ id }) => id))
+  return chunks
+    .filter(({ id }) => !uploading.has(id) && used?.has(id) !== true)
+    .map(({ name }) => op.delete(joinPath(path, name)))
 }
 
 async function catchUp({ source }: ReadableLog, copy: LogCopy): Promise<void> {
@@ -178,8 +200,8 @@ async function replaceBatches(
   const { path } = log
   const { rows, time, shiftMs } = copy.table
   dropReplies(log, copy.replies, time)
-  const { base } = copy
-  const { batches, others } = listLogZnodes(log)
+  const [base, znodes] = [copy.base, listLogZnodes(log)]
+  const { batches, others } = znodes
   // After an import has reset the sequence number, the checkpoint moves to a lower position. It
   // must then replace all batches in one multi, or the remaining ones would be applied a second
   // time. So a long log is first compacted at its current position.
@@ -227,13 +249,13 @@ async function replaceBatches(
     }
   }
   function* ending(): Generator<Op> {
-    yield createCheckpointPart(
-      log,
-      position,
-      { time, shiftMs, parts, keys, ...snapshot.head },
-      texts,
-    )
+    const head = { time, shiftMs, parts, keys, ...snapshot.head, ...formatOf(snapshot.largeIds) }
+    yield createCheckpointPart(log, position, head, texts)
+    const chunks = chunkDeletions(log, znodes, snapshot.largeIds)
+    // After a crash, the remaining batches cause another compaction, which finds these chunks.
+    if (!isMoved) yield* chunks
     yield* deletions(true)
+    if (isMoved) yield* chunks
     // An empty checkpoint is not needed once all earlier znodes are deleted.
     if (texts.length === 0) yield op.delete(checkpointPath(log, position))
     yield op.delete(lock)

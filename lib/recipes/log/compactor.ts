@@ -19,6 +19,7 @@ import { HOLD } from './log-mirror.js'
 import { ROWS, listLogZnodes, lockPath } from './log-znodes.js'
 import type { ReadableLog } from './log-znodes.js'
 import { isNeeded } from './replies.js'
+import { abandonedIn } from './uploads.js'
 
 /** A write that waits for another process's compaction polls at this interval. */
 export const POLL_MS = 50
@@ -154,7 +155,7 @@ export class Compactor {
 
   #znodes(): Contents['znodes'] {
     // A long log takes long to list.
-    if (this.#copy.logBytes > 0) return 'log'
+    if (this.#copy.logBytes > 0 || this.#copy.uploads.size > 0) return 'log'
     const { batches, others } = listLogZnodes(this.#log)
     if (batches.length > 0 || others.some((one) => one.position !== this.#copy.base)) return 'log'
     return others.length > 0 ? 'checkpoint' : 'none'
@@ -169,6 +170,7 @@ export class Compactor {
       expiredKeys,
       needsReplies:
         replies.size > 0 && this.#hooks.acked() === undefined && !this.hasOverdueReply(),
+      hasAbandonedUpload: abandonedIn(this.#copy.uploads.values()).length > 0,
     }
   }
 

@@ -6,12 +6,15 @@
  */
 import type { Op } from '../../app/api/op.js'
 import type { BatchedCall } from '../common/timeouts.js'
+import type { Upload } from './uploads.js'
 
 /** A call that waits for the result of its command. */
 export interface LogWrite {
   readonly answer: BatchedCall<unknown>
   /** Further operations of its multi. They can fail, so such a call gets a batch of its own. */
   readonly ops?: readonly Op[] | undefined
+  /** Its large data. Such a call gets a batch of its own too. */
+  readonly upload?: Upload | undefined
 }
 
 /** A call that waits until the local copy is up to date. */

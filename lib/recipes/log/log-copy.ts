@@ -23,6 +23,8 @@ import { microtask } from '../../app/api/microtask.js'
 import { refusalError } from '../../app/api/refusal.js'
 import { warn } from '../../app/api/warning.js'
 import type { Clock } from '../../app/session/lifecycle/port.js'
+import { chunkPath, collectChunks } from './chunks.js'
+import type { LargeRef } from './chunks.js'
 import { checkWriter, acknowledgeReplies } from './replies.js'
 import type { ReplyCache } from './replies.js'
 import { PARSED_BYTES, SLICE_ROWS, readCheckpoint } from './checkpoint.js'
@@ -35,6 +37,7 @@ import {
   positionAfter,
   ZXID_POSITIONS,
   lockPath,
+  parseUploadName,
   parseZnodeName,
   readLogZnode,
   ROWS,
@@ -49,6 +52,7 @@ import type {
   Part,
   ReadableLog,
   RowFields,
+  UploadName,
 } from './log-znodes.js'
 import { heapBudget } from '../common/budgets.js'
 import { notReady } from '../common/reads.js'
@@ -101,8 +105,10 @@ export abstract class LogCopy<Table extends LogTable = LogTable, Result = unknow
   /** The positions of the last batch and of the newest checkpoint; −1 if there is none. */
   position = -1
   base = -1
-  /** The bytes of the batches since the newest checkpoint. */
+  /** The bytes of the batches since the newest checkpoint, with their chunks in the log. */
   logBytes = 0
+  /** The records and leases of uploads, by their names. */
+  readonly uploads: Map<string, UploadName> = new Map()
   isCompacting = false
   /** True if a client's latest events had a checkpoint of batches that it had not applied. */
   hasMissedBatches = false
@@ -123,6 +129,8 @@ export abstract class LogCopy<Table extends LogTable = LogTable, Result = unknow
    */
   #generation: number | undefined
   #readZxid = 0
+  /** The bytes that `readChunks` has read for the batch that is being applied. */
+  #chunkBytes = 0
   #currentLoad: Load | undefined
   /** Resolves when the slices of `load` have ended. */
   #loading: Promise<void> | undefined
@@ -188,6 +196,19 @@ export abstract class LogCopy<Table extends LogTable = LogTable, Result = unknow
    * @returns The function to call if the load succeeds.
    */
   protected abstract beginLoad(before: Table): (() => void) | undefined
+
+  /**
+   * Returns the chunks of large data in the log, while a batch or a checkpoint that refers to them
+   * is read; `undefined` if one is missing, as during a `deleteRecursive`.
+   */
+  protected readChunks(ref: LargeRef): Buffer[] | undefined {
+    const { local } = this.log.session
+    this.#chunkBytes += ref.bytes
+    return collectChunks(ref, (index) => {
+      const path = chunkPath(this.log, 'inLog', ref.id, index)
+      return local.existsSync(path) === null ? undefined : local.getDataSync(path).data
+    })
+  }
 
   /**
    * Returns the table as of the local state.
@@ -471,7 +492,7 @@ export abstract class LogCopy<Table extends LogTable = LogTable, Result = unknow
       return isClient ? this.refreshSoon() : void this.load()
     }
     const name = parentOf(path) === root ? parseZnodeName(nameOf(path)) : undefined
-    if (name?.kind !== kind) return
+    if (name?.kind !== kind) return this.#onUploadEvent(type, path)
     if (isClient) {
       this.#events.push([type, name])
       return this.refreshSoon()
@@ -490,6 +511,13 @@ export abstract class LogCopy<Table extends LogTable = LogTable, Result = unknow
     }
     if (type === 'NodeCreated' && name.role === 'batch') return void this.load()
     this.refreshSoon()
+  }
+
+  #onUploadEvent(type: WatchEvent['type'], path: string): void {
+    const name = parentOf(path) === this.log.path ? parseUploadName(nameOf(path)) : undefined
+    if (name?.kind !== this.log.kind || name.role === 'chunk') return
+    if (type === 'NodeDeleted') this.uploads.delete(name.name)
+    else this.uploads.set(name.name, name)
   }
 
   /**
@@ -594,6 +622,7 @@ export abstract class LogCopy<Table extends LogTable = LogTable, Result = unknow
     const path = joinPath(this.log.path, name)
     const count = readLogZnode(this.log.session, path, (batch: CommandBatch, stat, bytes) => {
       const { session, seen, done = -1, timeoutMs = 0 } = batch
+      this.#chunkBytes = 0
       const results = this.applyBatch(batch, stat, position)
       const until = this.table.time + REPLY_TIMEOUTS * timeoutMs
       acknowledgeReplies(this.replies, session, done)
@@ -602,7 +631,7 @@ export abstract class LogCopy<Table extends LogTable = LogTable, Result = unknow
       this.#expected.get(seen)?.push(reply)
       if (position >= ZXID_POSITIONS) this.#zxidPositions.set(name, position)
       this.position = position
-      this.logBytes += bytes + ZNODE_BYTES
+      this.logBytes += bytes + ZNODE_BYTES + this.#chunkBytes
       return results.length
     })
     this.count(this.table)
@@ -629,6 +658,8 @@ export abstract class LogCopy<Table extends LogTable = LogTable, Result = unknow
     const hasStrictOrder = isBySequence(this.log, znodes)
     const { session, path, source } = this.log
     this.#events = []
+    this.uploads.clear()
+    for (const upload of znodes.uploads) this.uploads.set(upload.name, upload)
     this.isLoaded = !source.isRemote
     const head = others.findLast(({ role }) => role === 'head')
     const first = head?.name ?? batches[0]

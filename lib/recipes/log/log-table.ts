@@ -24,6 +24,8 @@ export interface TableSnapshot {
   readonly rows: Iterable<RowFields>
   /** Further fields for the head of the checkpoint. */
   readonly head?: object
+  /** The ids of the large data in the log that the rows refer to, once all rows have been read. */
+  readonly largeIds?: ReadonlySet<string>
   close(): void
 }
 

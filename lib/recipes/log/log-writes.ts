@@ -7,6 +7,10 @@
  * of that tick of the event loop, form the next batch. But when the session is about to send
  * another request, all waiting calls are sent first, so that they keep their place in the session's
  * order. A read that must follow all earlier calls waits in the same queue.
+ *
+ * A call with large data stays at the front of that queue while its chunks are written
+ * (uploads.ts). The later calls of this log wait for it, but the session's other requests overtake
+ * all of them.
  */
 import { Fifo } from '../../core/base/fifo.js'
 import { codeOf } from '../../core/base/kind.js'
@@ -17,7 +21,7 @@ import { microtask } from '../../app/api/microtask.js'
 import type { Op } from '../../app/api/op.js'
 import { outcomeUnknown, refusalError } from '../../app/api/refusal.js'
 import { rejectCall } from '../common/call-lifecycle.js'
-import { payloadBytesOf } from '../common/multis.js'
+import { failedOp, payloadBytesOf } from '../common/multis.js'
 import { SharedRequest } from '../common/timeouts.js'
 import { BatchWriter } from './batch-writer.js'
 import { debugLogOf, failureText, logQuota } from './debug-log.js'
@@ -31,7 +35,7 @@ import type { BatchReply, ReadableLog } from './log-znodes.js'
 
 const COMMANDS_MAX = 1000
 /** An upper bound for the bytes of an empty batch. */
-const BATCH_BYTES = 256
+export const BATCH_BYTES = 256
 
 /**
  * Lets the owner of the log delay writes for compactions. Each hook may return a promise to wait
@@ -55,6 +59,14 @@ export interface Batch {
   readonly onRefused?: () => void
 }
 
+/** The calls of one batch. */
+interface Calls<Write> {
+  readonly writes: Write[]
+  readonly reads: Read[]
+  /** The next call, if no batch can be sent before its upload. */
+  readonly large?: Write
+}
+
 export abstract class LogWrites<Write extends LogWrite, Result> {
   /** The last batch whose results this process has received. */
   last: Pick<BatchReply, 'position' | 'zxid'> | undefined
@@ -76,6 +88,9 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
    * `waiting`.
    */
   #dropped = 0
+  /** Resolves when the chunks of failed calls are deleted. The next upload may need their space. */
+  #discarding: Promise<unknown> | undefined
+  #isClosing = false
 
   constructor(log: ReadableLog, copy: LogCopy<LogTable, Result>, hooks: BatchHooks) {
     this.log = log
@@ -87,7 +102,7 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
 
   /**
    * Returns the function that gets each call of the next batch. It may settle the call, which is
-   * then not written, and returns an upper bound for its bytes.
+   * then not written, or give it an `upload`. It returns an upper bound for the call's bytes.
    */
   protected abstract admission(): (call: Write) => number
 
@@ -114,7 +129,7 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
   /** Returns true if it has changed the calls, so that they may need fewer permissions. */
   protected onNoAuth?(calls: readonly Write[]): boolean
 
-  /** Called once when a call was written or has failed, or is dropped. */
+  /** Called by `end`. */
   protected abstract onEnd(call: Write): void
 
   protected abstract isRefusal(result: Result): boolean
@@ -125,6 +140,12 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
    */
   protected get needsTable(): boolean {
     return true
+  }
+
+  /** Call this once when a call was written or has failed, or is dropped. */
+  protected end(call: Write): void {
+    if (call.upload !== undefined) this.#discarding = call.upload.discard() ?? this.#discarding
+    this.onEnd(call)
   }
 
   get isBusy(): boolean {
@@ -166,7 +187,7 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
     const { session, path } = this.log
     const endJob = session.jobs.begin({
       name: `a write to ${path}`,
-      onClose: this.sendAll,
+      onClose: this.#onClose,
       isPipeline: true,
       isWrite: true,
     })
@@ -206,17 +227,25 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
     this.waiting.clear()
     for (const call of calls) {
       if (call.answer.isOpen) this.waiting.push(call)
-      else if (!(call instanceof Read)) this.onEnd(call)
+      else if (!(call instanceof Read)) this.end(call)
     }
   }
 
+  /** Like any other write, a call that was made before `close` takes effect. */
+  readonly #onClose = (): void => {
+    this.#isClosing = true
+    this.sendAll()
+    this.#isClosing = false
+  }
+
   /**
-   * Sends all waiting calls now. Also runs on `close`: like any other write, a call that was made
-   * before `close` takes effect.
+   * Sends the waiting calls now: on `close` all, and otherwise those before the first large one.
    */
   readonly sendAll = (): void => {
     while (this.waiting.length > 0) {
-      const calls = this.#takeCalls()
+      const calls = this.#takeCalls(true)
+      if (calls.large !== undefined) return
+      if (this.writer.isPrepared) calls.writes[0]?.upload?.flush()
       const endReservation = this.reserve(calls.writes)
       const sending = this.#sendNext(calls).then(endReservation)
       this.#sentEarly = this.#sentEarly?.then(() => sending) ?? sending
@@ -241,10 +270,22 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
   }
 
   /** Sends one batch, and has its reads answered. Never rejects. */
-  async #sendNext({ writes, reads } = this.#takeCalls()): Promise<void> {
+  async #sendNext({ writes, reads, large } = this.#takeCalls(false)): Promise<void> {
+    if (large !== undefined) return this.#upload(large)
     const sending = writes.length > 0 ? this.sendBatch(writes, false) : undefined
     if (reads.length > 0) await answerInOrder(this.log, this.#copy, reads, sending)
     if (sending !== undefined) await sending
+  }
+
+  /** Writes the chunks of the first waiting call. Never rejects. */
+  async #upload(call: Write): Promise<void> {
+    try {
+      if (!this.writer.isPrepared) await this.writer.prepareClient(this.#hooks.beforeWrite)
+      await this.#discarding
+      await call.upload!.send(() => call.answer.isOpen)
+    } catch (error) {
+      this.#reject([call], error)
+    }
   }
 
   #reject(calls: readonly Write[], error: unknown): void {
@@ -253,10 +294,11 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
 
   protected refuse(calls: readonly Write[], error: unknown): void {
     this.#reject(calls, error)
-    for (const call of calls) this.onEnd(call)
+    for (const call of calls) this.end(call)
   }
 
-  #takeCalls(): { writes: Write[]; reads: Read[] } {
+  /** @param isEarly True if further batches may follow without waiting for this one. */
+  #takeCalls(isEarly: boolean): Calls<Write> {
     const { session } = this.log
     const writes: Write[] = []
     const reads: Read[] = []
@@ -271,7 +313,7 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
       if (!(call instanceof Read)) {
         const callBytes = admit(call)
         if (answer.isOpen) bytes += callBytes
-        else this.onEnd(call)
+        else this.end(call)
       }
       if (answer.isOpen) {
         const count = writes.length + reads.length
@@ -280,6 +322,8 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
           (!(call instanceof Read) && startsBatch(call, writes, reads))
         if (count === COMMANDS_MAX || ((bytes > bytesMax || isApart) && count > 0)) break
         if (call instanceof Read) reads.push(call)
+        else if (call.upload === undefined || this.#isClosing) writes.push(call)
+        else if (isEarly || !call.upload.isSent) return { writes, reads, large: call }
         else writes.push(call)
       }
       this.waiting.shift()
@@ -301,12 +345,19 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
     let isApplied = false
     let calls = batch
     let refusal: unknown
+    // A large call may need another upload, so no later batch may be sent meanwhile.
+    const held = batch[0]?.upload === undefined ? 0 : 1
+    this.writer.retrying += held
     try {
       const isUnreadable = !this.#isAheadOfLoad && this.#copy.tryRead() === undefined
       const repairing = isUnreadable ? this.onUnreadable(batch) : undefined
       if (repairing !== undefined) await repairing
       if (!this.writer.isPrepared) await this.writer.prepareClient(this.#hooks.beforeWrite)
       calls = batch.filter(({ answer }) => answer.isOpen)
+      if (calls[0]?.upload?.isSent === false) {
+        await calls[0].upload.send(() => batch[0]!.answer.isOpen)
+        calls = batch.filter(({ answer }) => answer.isOpen)
+      }
       const reply =
         calls.length > 0 || batch.length === 0 ? await this.#write(calls, usesReserve) : undefined
       isApplied = reply !== undefined
@@ -323,13 +374,19 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
           failureText(error),
         )
       if (codeOf(error) === 'QUOTA_EXCEEDED') logQuota(this.log)
+      const upload = calls[0]?.upload
+      const isLost = upload?.isLost(error) === true
+      if (isLost || (upload && codeOf(error) !== 'OUTCOME_UNKNOWN')) await upload.discard()
       if (calls[0]?.answer.request?.isAbandoned === true) await this.#awaitAbandoned(error)
       else if (codeOf(error) === 'QUOTA_EXCEEDED' && calls.length > 0) refusal = error
-      else if (codeOf(error) === 'NO_AUTH' && this.onNoAuth?.(calls) === true)
+      else if (isLost || (codeOf(error) === 'NO_AUTH' && this.onNoAuth?.(calls) === true))
         return this.sendBatch(batch, usesReserve, onNoSpace)
       else this.#reject(calls, error)
+    } finally {
+      this.writer.retrying -= held
+      if (held > 0 && this.waiting.length > 0) this.log.session.scope.held.hold(this.sendInOrder)
     }
-    for (const call of batch) if (refusal === undefined || !calls.includes(call)) this.onEnd(call)
+    for (const call of batch) if (refusal === undefined || !calls.includes(call)) this.end(call)
     if (refusal === undefined) return isApplied
     if (onNoSpace === undefined) await this.onNoSpace(calls, refusal)
     else onNoSpace(calls, refusal)
@@ -363,10 +420,13 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
     const batchId = batchIdOf(session)
     const { acked } = this
     const reserving = usesReserve ? useReserve(this.log) : []
+    const upload = calls[0]?.upload
+    const committing = upload?.commitOps() ?? []
     const batch = this.batchOf(calls, batchId)
     const opsOf = (): Op[] => [
-      createBatch(this.log, batch.commands, acked, batchId),
+      createBatch(this.log, batch.commands, acked, batchId, upload?.refOf('inLog') !== undefined),
       ...(batch.ops ?? []),
+      ...committing,
       ...(calls[0]?.ops ?? []),
       ...reserving,
     ]
@@ -376,10 +436,12 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
     const request = new SharedRequest(calls.map(({ answer }) => answer))
     const [created] = await this.writer.commit(ops, opsOf, request).catch((error: unknown) => {
       replyTo(undefined)
+      upload?.onRefusal(failedOp(ops, error), error)
       if (codeOf(error) !== 'OUTCOME_UNKNOWN') batch.onRefused?.()
       throw error
     })
     if (created?.kind !== 'create') throw new TypeError('the first result must be a create')
+    upload?.onCommit()
     this.#copy.onOwnWrite(created.stat.ctime, sentAt)
     if ((calls.length > 0 && this.log.source.isRemote) || this.#isAheadOfLoad)
       await this.#copy.catchUp()
@@ -406,6 +468,10 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
 }
 
 function startsBatch(call: LogWrite, writes: readonly LogWrite[], reads: readonly Read[]): boolean {
-  if (call.ops !== undefined) return true
-  return writes.length > 0 ? writes[0]!.ops !== undefined : reads.at(-1)?.goesFirst === true
+  if (isAlone(call)) return true
+  return writes.length > 0 ? isAlone(writes[0]!) : reads.at(-1)?.goesFirst === true
+}
+
+function isAlone({ ops, upload }: LogWrite): boolean {
+  return ops !== undefined || upload !== undefined
 }

@@ -16,6 +16,9 @@
  * `<kind>-batch-<id>`, with a unique id of more than 20 digits instead of a sequence number. From
  * the first such batch on, the position of every batch is `ZXID_POSITIONS` plus its czxid.
  * Unnumbered batches, and checkpoints at such positions, have format 2.
+ *
+ * Large data has further znodes (chunks.ts). A batch or the head of a checkpoint has format 3 if it
+ * refers to chunks in the log.
  */
 import { InvariantError } from '../../core/base/assert.js'
 import { codeOf } from '../../core/base/kind.js'
@@ -100,6 +103,8 @@ export interface CheckpointHead<Fields extends RowFields = RowFields> extends Pa
   readonly parts: number
   /** The number of rows in the whole checkpoint. */
   readonly keys: number
+  /** Set if its rows refer to chunks. */
+  readonly format?: typeof LARGE_FORMAT
 }
 
 /** The parsed name of one of a log's znodes. */
@@ -114,8 +119,18 @@ export interface ParsedName {
   readonly position: number
 }
 
+/** The parsed name of a chunk in a log, or of the record or the lease of an upload (chunks.ts). */
+export interface UploadName {
+  readonly name: string
+  readonly kind: LogKind
+  readonly role: 'chunk' | 'record' | 'lease'
+  /** That of the upload. */
+  readonly id: string
+}
+
 const FORMAT = 1
 const UNNUMBERED_FORMAT = 2
+export const LARGE_FORMAT = 3
 /**
  * Positions from this value on are derived from zxids. Sequence numbers would need more than a
  * hundred years to reach it.
@@ -125,8 +140,17 @@ const SEQUENCE_DIGITS = 10
 const SESSION_DIGITS = 20
 const BATCH_NAME = /^(?:store|limits|queue)-batch-\d{10,}$/
 const NAME = /^(store|limits|queue)-(?:compacting|batch-(-?\d{10,})|keys-(\d+)(-\d+)?)$/
+const UPLOAD_NAME = /^(store|limits|queue)-(chunk|upload|uploading)-([\da-z-]+_[\da-z]+)(\.\d+)?$/
 
 /** @returns `undefined` for the name of any other znode. */
+export function parseUploadName(name: string): UploadName | undefined {
+  const [, kind, word, id, index] = UPLOAD_NAME.exec(name) ?? []
+  if (id === undefined || (word === 'chunk') !== (index !== undefined)) return undefined
+  const role = word === 'chunk' ? word : word === 'upload' ? 'record' : 'lease'
+  return { name, kind: kind as LogKind, role, id }
+}
+
+/** @returns `undefined` for the name of any other znode, also one of large data. */
 export function parseZnodeName(name: string): ParsedName | undefined {
   const match = NAME.exec(name)
   if (match === null) return undefined
@@ -146,6 +170,9 @@ export interface LogZnodes {
    */
   readonly batches: string[]
   readonly others: readonly ParsedName[]
+  readonly chunks: readonly UploadName[]
+  /** The records and the leases. */
+  readonly uploads: readonly UploadName[]
 }
 
 export function listLogZnodes(log: LogRef): LogZnodes {
@@ -153,18 +180,22 @@ export function listLogZnodes(log: LogRef): LogZnodes {
   const isThere = session.local.existsSync(path) !== null
   const batches: string[] = []
   const others: ParsedName[] = []
+  const [chunks, uploads]: [UploadName[], UploadName[]] = [[], []]
   for (const name of isThere ? session.local.getChildrenSync(path).children : []) {
     if (!name.startsWith(kind)) continue
     const isBatch = BATCH_NAME.test(name)
     const other = isBatch ? undefined : parseZnodeName(name)
     if (isBatch) batches.push(name)
     if (other !== undefined) others.push(other)
+    const large = isBatch ? undefined : parseUploadName(name)
+    if (large !== undefined) (large.role === 'chunk' ? chunks : uploads).push(large)
   }
   batches.sort((left, right) => left.length - right.length || (left < right ? -1 : 1))
   others.sort((left, right) => left.position - right.position)
   const isByZxid =
     isUnnumbered(batches.at(-1) ?? '') || (others.at(-1)?.position ?? 0) >= ZXID_POSITIONS
-  return { batches: isByZxid ? sortByZxid(log, batches, (name) => name) : batches, others }
+  const sorted = isByZxid ? sortByZxid(log, batches, (name) => name) : batches
+  return { batches: sorted, others, chunks, uploads }
 }
 
 /**
@@ -246,12 +277,16 @@ export function batchIdOf(session: Coordinator): string {
   return `${id.toString(36)}_${number.toString(36)}`
 }
 
-/** @param commands In their stored form. */
+/**
+ * @param commands In their stored form.
+ * @param hasChunks True if they refer to chunks in the log.
+ */
 export function createBatch(
   log: ReadableLog,
   commands: readonly unknown[],
   done: number | undefined,
   batchId: string = batchIdOf(log.session),
+  hasChunks = false,
 ): Op {
   const { session, path, kind } = log
   const [id, timeoutMs] = [storedIdOf(session), session.timeout]
@@ -263,7 +298,8 @@ export function createBatch(
     commands,
   }
   const sequential = !log.source.isExhausted
-  const data = JSON.stringify({ format: sequential ? FORMAT : UNNUMBERED_FORMAT, ...batch })
+  const format = hasChunks ? LARGE_FORMAT : sequential ? FORMAT : UNNUMBERED_FORMAT
+  const data = JSON.stringify({ format, ...batch })
   const name = `${kind}-batch-${sequential ? '' : uniqueDigits(session)}`
   return op.create(joinPath(path, name), data, { sequential, acl: log.source.childAcl() })
 }
@@ -288,6 +324,13 @@ export function createCheckpointPart(
   const [index, head] = typeof part === 'number' ? [part, {}] : [undefined, part]
   const path = checkpointPath(log, position, index)
   return op.create(path, checkpointText(position, head, items), { acl: log.source.childAcl() })
+}
+
+/** Returns the field for the head of a checkpoint whose rows refer to that large data. */
+export function formatOf(
+  largeIds: ReadonlySet<string> | undefined,
+): Pick<CheckpointHead, 'format'> {
+  return largeIds?.size ? { format: LARGE_FORMAT } : {}
 }
 
 /** Returns the JSON of a checkpoint's head, or of a part if `head` is empty. */
@@ -329,8 +372,9 @@ export function readLogZnode<T, R>(
 /** Parses the JSON of a log's znode, and throws if it has an unknown format. */
 export function parseLogData(text: string): unknown {
   const content = JSON.parse(text) as { readonly format?: unknown }
-  if (content.format !== FORMAT && content.format !== UNNUMBERED_FORMAT)
-    throw new TypeError(`its format is neither ${FORMAT} nor ${UNNUMBERED_FORMAT}`)
+  const { format } = content
+  if (format !== FORMAT && format !== UNNUMBERED_FORMAT && format !== LARGE_FORMAT)
+    throw new TypeError(`its format is not one of ${FORMAT} to ${LARGE_FORMAT}`)
   return content
 }
 

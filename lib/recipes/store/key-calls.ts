@@ -1,6 +1,7 @@
 /** An unsettled write of a store or rate limiter. ../log/log-calls.ts says why it is a class. */
 import type { BatchedCall, TimeoutOptions } from '../common/timeouts.js'
 import type { LogWrite } from '../log/log-calls.js'
+import type { Upload } from '../log/uploads.js'
 import type { Command } from './key-commands.js'
 import type { Result } from './key-table.js'
 import type { WriteGroup } from './pending-keys.js'
@@ -34,6 +35,8 @@ export class Write implements LogWrite {
   /** The write's number in `ReadOrder`, and its entry in `PendingKeys`. */
   serial = 0
   group: WriteGroup | undefined
+  /** Has the text of a large value. */
+  upload: Upload | undefined
   /** Set when the table has applied the write. */
   round: ReadRound | undefined
   readonly #convert: Convert<unknown>

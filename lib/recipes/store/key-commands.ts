@@ -3,6 +3,7 @@
  * memory a command has named fields. In a batch it is a `Tuple`, or a part of a `Run`.
  */
 import { unreachable } from '../../core/base/assert.js'
+import type { LargeRef } from '../log/chunks.js'
 import type { ReleaseReason } from './key-claims.js'
 
 /**
@@ -22,7 +23,7 @@ export interface SetCommand {
   /** `replace` keeps the expiry of an existing key. */
   readonly kind: 'set' | 'replace'
   readonly key: string
-  readonly value: number | string
+  readonly value: number | string | LargeRef
   readonly ttlMs: number
   readonly keyLimit: KeyLimit
   readonly condition: Condition
@@ -190,7 +191,7 @@ function commandOf(item: Tuple | Run, key: string, value: unknown): Command {
     case 'replace': {
       const condition = item[5] as Condition
       const keyLimit = decodeLimit(second)
-      return { kind, key, value: value as number | string, ttlMs: first, keyLimit, condition }
+      return { kind, key, value: value as SetCommand['value'], ttlMs: first, keyLimit, condition }
     }
     case 'add':
       return { kind, key, amount: value as number, ttlMs: first, keyLimit: decodeLimit(second) }

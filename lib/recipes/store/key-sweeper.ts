@@ -13,7 +13,7 @@ import { StateBudget, heapBudget } from '../common/budgets.js'
 import { fetchChildren, fetchStat } from '../common/reads.js'
 import { sleep } from '../common/wait-for.js'
 import { IDLE_BYTES_PER_MS } from '../log/compaction-policy.js'
-import { parseZnodeName } from '../log/log-znodes.js'
+import { parseUploadName, parseZnodeName } from '../log/log-znodes.js'
 import type { LogRef } from '../log/log-znodes.js'
 import { INTERRUPTED, SESSION_ENDED, ignore } from '../../app/api/ignored-errors.js'
 import { withoutContext } from '../../app/api/caller-context.js'
@@ -233,7 +233,7 @@ function entryIdOf({ session, path, kind }: LogRef): string {
  */
 async function storedBytesOf({ session, path, kind }: LogRef): Promise<number> {
   const names = await fetchChildren(session, path)
-  const own = names.filter((name) => parseZnodeName(name)?.kind === kind)
+  const own = names.filter((name) => (parseZnodeName(name) ?? parseUploadName(name))?.kind === kind)
   const stats = await Promise.all(own.map((name) => fetchStat(session, joinPath(path, name))))
   return stats.reduce((sum, stat) => sum + (stat?.dataLength ?? 0), 0)
 }

@@ -2,10 +2,12 @@
  * The order in which a full rate limiter evicts its keys. All processes must agree on it, so it is
  * part of the stored format of the command `evict`.
  */
+import type { LargeRef } from '../log/chunks.js'
 import type { Points } from './key-points.js'
+import { isLarge } from './large-value.js'
 
 interface Counted {
-  readonly value: number | string | Points
+  readonly value: number | string | LargeRef | Points
 }
 
 /** The newest keys have had no time to be used, so this share of the kept keys is evicted last. */
@@ -39,7 +41,7 @@ export function* leastUsedFirst<Row extends Counted>(
 
 /** The points that still count, or the hits that an adapter has counted. */
 function usageOf({ value }: Counted, now: number): number {
-  if (typeof value !== 'object') return typeof value === 'number' ? value : 0
+  if (typeof value !== 'object' || isLarge(value)) return typeof value === 'number' ? value : 0
   let usage = 0
   for (let at = 0; at < value.length; at += 2) if (value[at]! > now) usage += value[at + 1]!
   return usage

@@ -4,12 +4,14 @@
  */
 import { handled } from '../../app/api/deferred.js'
 import { warn } from '../../app/api/warning.js'
+import { payloadBytesOf } from '../common/multis.js'
 import { BatchedCall, SharedRequest } from '../common/timeouts.js'
 import { deleteOverflow } from '../log/compaction.js'
 import { storeLog as log } from '../log/debug-log.js'
-import { LogWrites } from '../log/log-writes.js'
+import { BATCH_BYTES, LogWrites } from '../log/log-writes.js'
 import type { Batch, BatchHooks } from '../log/log-writes.js'
 import type { ReadableLog } from '../log/log-znodes.js'
+import { Upload } from '../log/uploads.js'
 import { Write } from './key-calls.js'
 import type { CallOptions, Convert } from './key-calls.js'
 import { NO_LIMIT, bytesAtMost, encodeCommands } from './key-commands.js'
@@ -20,6 +22,12 @@ import type { Consumption } from './key-points.js'
 import { intervalChangeOf, pointsIn } from './key-table.js'
 import type { Result } from './key-table.js'
 import { PendingKeys } from './pending-keys.js'
+import { exceeds } from './store-values.js'
+
+/**
+ * Escaped as a JSON string, a value takes up to twice its size, and must still fit into a znode.
+ */
+const INLINE_BYTES_MAX = 500_000
 
 export class KeyWrites extends LogWrites<Write, Result> {
   /** The keys with unfinished writes, not counting a `take`. */
@@ -43,11 +51,25 @@ export class KeyWrites extends LogWrites<Write, Result> {
       this.onDrop,
       this.#copy.loadLocally(),
     )
-    const write = new Write(command, convert, answer, options)
+    const upload = this.#uploadOf(command)
+    const write = new Write(withRef(command, upload), convert, answer, options)
+    write.upload = upload
     write.serial = this.#copy.readOrder.addWrite()
     write.group = this.pending.add(command)
     this.enqueue(write)
     return answer.promise as Promise<T>
+  }
+
+  /** Returns `undefined` unless the command has a value that is too large for a batch. */
+  #uploadOf(command: Command): Upload | undefined {
+    if (!('value' in command) || typeof command.value !== 'string') return undefined
+    const { key, value } = command
+    const bytesMax = payloadBytesOf(this.log.session)
+    const isLarge =
+      exceeds(value, INLINE_BYTES_MAX) ||
+      (bytesAtMost(command) > bytesMax &&
+        BATCH_BYTES + Buffer.byteLength(JSON.stringify([key, value])) > bytesMax)
+    return isLarge ? new Upload(this.log, { inLog: Buffer.from(value) }) : undefined
   }
 
   /**
@@ -79,7 +101,12 @@ export class KeyWrites extends LogWrites<Write, Result> {
     return (call) => {
       // The previous batch may have used up the key's points.
       const refusal = this.refusalOf(call.command)
-      const error = refusal !== undefined || call.evicts ? undefined : refusals?.(call.command)
+      const large = call.upload?.refOf('inLog')
+      const error = large
+        ? this.#copy.capacity.refusalOfLarge(call.command.key, large.bytes, call.evicts)
+        : refusal !== undefined || call.evicts
+          ? undefined
+          : refusals?.(call.command)
       if (refusal !== undefined) call.settle(refusal)
       else if (error !== undefined) call.answer.reject(error)
       return bytesAtMost(call.command)
@@ -160,10 +187,13 @@ export class KeyWrites extends LogWrites<Write, Result> {
    * with an `evict` instead, which spares the keys that are used most.
    */
   #commandsOf(calls: readonly Write[]): Command[] {
-    const commands = calls.map(({ command }) => command)
+    const commands = calls.map(({ command, upload }) => withRef(command, upload))
     if (!calls.some(({ evicts }) => evicts)) return commands
     const { capacity } = this.#copy
+    // A large value can need an eviction although the set is not full yet.
+    const endReservation = calls[0]!.upload && capacity.reserve(commands)
     const fitting = capacity.keysThatFit(commands) ?? Infinity
+    endReservation?.()
     const withLimit = (keyLimit: KeyLimit, above: number): Command[] =>
       commands.map((command) => {
         const isAbove =
@@ -186,6 +216,11 @@ export class KeyWrites extends LogWrites<Write, Result> {
  */
 function mayDeleteAll(call: Write): boolean {
   return isClear(call) || call.evicts || call.isOfCache
+}
+
+/** Replaces a large value by the reference to its chunks. */
+function withRef(command: Command, upload: Upload | undefined): Command {
+  return upload && 'value' in command ? { ...command, value: upload.refOf('inLog')! } : command
 }
 
 function isClear({ command: { kind } }: Write): boolean {

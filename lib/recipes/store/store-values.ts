@@ -3,17 +3,15 @@
  * `add` can add to it. Bytes are stored as `b` followed by Base64, and any other value as its text
  * (value-text.ts). So only a process that reads a value has to parse it.
  */
+import { VALUE_BYTES_MAX } from '../../core/base/limits.js'
 import { argumentError, copyData } from '../../app/api/arguments.js'
 import type { Stored } from './key-table.js'
 import { bytesOf } from '../../app/api/bytes.js'
 import { checkValueSize } from '../../app/api/value-size.js'
 import * as valueText from '../../app/api/value-text.js'
 import { toJson } from '../common/requests.js'
+import { LargeValue } from './large-value.js'
 
-/**
- * Escaped as a JSON string, a value takes up to twice this size, and must still fit into a znode.
- */
-const VALUE_BYTES_MAX = 500_000
 /** The prefix of bytes. No JSON text begins with this letter. */
 const BYTES = 'b'
 
@@ -35,12 +33,24 @@ export function encodeValue(value: unknown): number | string {
   const bytes = bytesOf(value)
   if (bytes !== undefined) {
     checkSize(bytes.byteLength)
-    return BYTES + Buffer.from(copyData(bytes)).toString('base64')
+    // `copyData` refuses an array that only looks empty.
+    const { buffer, byteOffset, byteLength } = bytes.byteLength === 0 ? copyData(bytes) : bytes
+    return BYTES + Buffer.from(buffer, byteOffset, byteLength).toString('base64')
   }
   const text =
     value instanceof JsonText ? value.text : valueText.encodeValue(value, VALUE_BYTES_MAX)
   if (3 * text.length > VALUE_BYTES_MAX) checkSize(Buffer.byteLength(text))
   return /^-?\d/.test(text) ? Number(text) : text
+}
+
+/** True if the encoded value has more than that many bytes, as the limit counts them. */
+export function exceeds(text: string, bytes: number): boolean {
+  if (3 * text.length <= bytes) return false
+  if (text.length > 2 * bytes) return true
+  const size = isEncodedBytes(text)
+    ? Buffer.byteLength(text.slice(BYTES.length), 'base64')
+    : Buffer.byteLength(text)
+  return size > bytes
 }
 
 /** For a caller that copies a value before it passes it to a store. */
@@ -54,6 +64,7 @@ function isEncodedBytes(stored: Stored): boolean {
 
 /** Returns a new value in each call. */
 export function decodeValue(stored: Stored): unknown {
+  if (stored instanceof LargeValue) return decodeValue(stored.text())
   if (typeof stored !== 'string') return stored
   if (isEncodedBytes(stored)) return Buffer.from(stored.slice(BYTES.length), 'base64')
   return valueText.decodeValue(stored)

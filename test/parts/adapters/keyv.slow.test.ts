@@ -16,7 +16,7 @@ import { insideOf } from '../../../lib/testing/ensemble.js'
 import { warningsLike } from '../../support.js'
 import { simulated } from '../client/simulated.js'
 
-const LARGE = 'x'.repeat(600_000)
+const LARGE = 'x'.repeat(2 ** 23)
 const SHORT_TIMEOUT = { timeout: 500, consistency: 'local' } as const
 
 process.removeAllListeners('warning')

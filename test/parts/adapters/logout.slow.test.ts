@@ -128,7 +128,7 @@ test('the save of a distant client ends while a replica saves the same login wit
 test('a login can be saved again after its first save has failed', async (t) => {
   const { near } = await start(t)
   const login = newLogin(near)
-  await t.throwsAsync(save(login, 'x'.repeat(600_000)), { code: 'DATA_TOO_LARGE' })
+  await t.throwsAsync(save(login, 'x'.repeat(2 ** 23)), { code: 'DATA_TOO_LARGE' })
   await save(login, 'small')
   t.is(await valueIn(near), 'small')
 })

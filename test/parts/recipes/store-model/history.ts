@@ -5,7 +5,9 @@
 import { inspect } from 'node:util'
 import type { Txn } from '../../../../lib/core/tree/txn.js'
 import type { StoreChange } from '../../../../lib/recipes/index.js'
+import { isLarge } from '../../../../lib/recipes/store/large-value.js'
 import { operationsOf } from '../queue-model/changes.js'
+import { numberOf } from './large-key.js'
 import { isRead } from './model.js'
 import type { Read, Write } from './model.js'
 
@@ -44,6 +46,8 @@ export class History {
   readonly compactions: Moment[] = []
   readonly #clock: () => number
   readonly #uncommitted = new Map<string, Call<Write>>()
+  /** The texts of the chunks so far, by the id of their upload. */
+  readonly #chunks = new Map<string, string>()
   #steps = 0
 
   constructor(clock: () => number) {
@@ -75,7 +79,7 @@ export class History {
 
   /** Records the writes in a txn of that caller. Returns a violation. */
   commit(caller: string, txn: Txn): string | undefined {
-    for (const [kind, key, value] of commandsIn(txn)) {
+    for (const [kind, key, value] of commandsIn(txn, this.#chunks)) {
       const id = idOf(caller, kind, key, value)
       const call = this.#uncommitted.get(id)
       if (call === undefined) return `${id} was written twice, or without a call`
@@ -101,14 +105,19 @@ type StoredCommand = [kind: string, key: string, value: unknown]
 /** Consecutive commands that differ only in key and value. */
 type StoredRun = [kind: string, keys: string[], values: unknown[]]
 
-function commandsIn({ body }: Txn): StoredCommand[] {
+function commandsIn({ body }: Txn, chunks: Map<string, string>): StoredCommand[] {
+  const valueOf = (value: unknown): unknown =>
+    isLarge(value) ? numberOf(JSON.parse(chunks.get(value.id)!)) : value
   return operationsOf(body).flatMap((operation) => {
-    if (operation.kind !== 'create' || !operation.path.includes('/store-batch-')) return []
+    if (operation.kind !== 'create') return []
     const text = Buffer.from(operation.data ?? []).toString()
+    const [, id] = /\/store-chunk-(.+)\./.exec(operation.path) ?? []
+    if (id !== undefined) chunks.set(id, (chunks.get(id) ?? '') + text)
+    if (!operation.path.includes('/store-batch-')) return []
     const { commands } = JSON.parse(text) as { commands: (StoredCommand | StoredRun)[] }
     return commands
       .flatMap(([kind, keys, values]) =>
-        [keys].flat().map((key, at): StoredCommand => [kind, key, [values].flat()[at]]),
+        [keys].flat().map((key, at): StoredCommand => [kind, key, valueOf([values].flat()[at])]),
       )
       .filter(([kind]) => kind !== 'refund') // A sync is stored as an empty refund.
   })

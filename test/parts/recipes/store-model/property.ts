@@ -1,7 +1,8 @@
 /**
  * The property `store-model`: `shared.store` behaves like its model (model.ts) under random calls
  * and faults. Odd seeds have one voter that publishes its zxid, and two observers, as in a shared
- * directory. Even seeds have three voters.
+ * directory. Even seeds have three voters. In every third seed, the values of one key are in
+ * chunks.
  *
  *   npm run long -- recipes --recipe store-model --seeds 500
  *   VIVARIUM_HISTORY=1 npm run long -- recipes --recipe store-model --seed 7    prints the history
@@ -14,6 +15,7 @@ import type { Property, Subject, Trial, User } from '../property/frame.js'
 import { operationsOf } from '../queue-model/changes.js'
 import { stepClock } from '../support.js'
 import { History, describe } from './history.js'
+import { limitRequests } from './large-key.js'
 import type { Consistency } from './model.js'
 import { replay } from './replay.js'
 import { Workload, nameOf } from './workload.js'
@@ -41,6 +43,7 @@ export const storeModelProperty: Property<Coordinator> = {
 class StoreSubject implements Subject<Coordinator> {
   readonly counts = {
     compactions: 0,
+    chunks: 0,
     'linearizable reads without a message': 0,
   }
   readonly #trial: Trial
@@ -69,6 +72,7 @@ class StoreSubject implements Subject<Coordinator> {
     const violation = this.#history.commit(caller, txn)
     if (violation !== undefined) this.#trial.fail(violation)
     for (const operation of operationsOf(txn.body)) {
+      if (operation.kind === 'create' && operation.path.includes('-chunk-')) this.counts.chunks += 1
       if (operation.kind === 'create' && /-keys-\d+$/.test(operation.path))
         this.counts.compactions = this.#history.compactions.push(this.#history.now())
     }
@@ -82,7 +86,9 @@ class StoreSubject implements Subject<Coordinator> {
     // `open` would first wait for an import, which takes real time.
     const timeout = dice.pick([undefined, 1000, Infinity])
     const shared = await start({ session, timeout, onError: () => undefined }, {})
-    const workload = new Workload(shared, caller, this.#history, dice)
+    const hasLargeKey = this.#trial.seed % 3 === 0
+    if (hasLargeKey) limitRequests(session)
+    const workload = new Workload(shared, caller, this.#history, dice, hasLargeKey)
     if (dice.chance(0.6)) workload.listen()
     const consistencies = dice.chance(0.3) ? CONSISTENCIES : [dice.pick(CONSISTENCIES)]
     const calls: Promise<void>[] = []

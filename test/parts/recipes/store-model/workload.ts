@@ -4,6 +4,7 @@ import type { Random } from '../../../../lib/core/base/random.js'
 import type { Shared, SharedStore } from '../../../../lib/index.js'
 import type { StoreEntry } from '../../../../lib/recipes/index.js'
 import type { Call, History } from './history.js'
+import { LARGE_KEY, numberOf, storedOf } from './large-key.js'
 import { ALL_KEYS } from './model.js'
 import type { Consistency, Read, Write } from './model.js'
 
@@ -17,59 +18,77 @@ export class Workload {
   readonly #caller: string
   readonly #history: History
   readonly #dice: Random
-  readonly #stores: Record<Consistency, SharedStore<number>>
+  readonly #stores: Record<Consistency, SharedStore<number | string>>
+  readonly #keys: readonly string[]
   /** The latest result of `entry` for each key. */
-  readonly #entries = new Map<string, StoreEntry<number> | undefined>()
+  readonly #entries = new Map<string, StoreEntry<number | string> | undefined>()
 
-  constructor(shared: Shared, caller: string, history: History, dice: Random) {
+  constructor(
+    shared: Shared,
+    caller: string,
+    history: History,
+    dice: Random,
+    hasLargeKey: boolean,
+  ) {
+    this.#keys = hasLargeKey ? KEYS.with(0, LARGE_KEY) : KEYS
     this.#caller = caller
     this.#history = history
     this.#dice = dice
     this.#stores = {
-      linearizable: shared.store<number>('model'),
-      local: shared.store<number>('model', { consistency: 'local' }),
+      linearizable: shared.store('model'),
+      local: shared.store('model', { consistency: 'local' }),
     }
   }
 
   listen(): void {
     const [history, caller] = [this.#history, this.#caller]
-    this.#stores.linearizable.onChange((change) =>
-      history.events.push({ ...change, caller, step: history.now().step }),
+    this.#stores.linearizable.onChange(({ key, value, previous }) =>
+      history.events.push({
+        key,
+        value: numberOf(value),
+        previous: numberOf(previous),
+        caller,
+        step: history.now().step,
+      }),
     )
   }
 
   read(consistency: Consistency): Promise<void> {
     const store = this.#stores[consistency]
-    const [kind, key] = [this.#dice.pick(READS), this.#dice.pick(KEYS)]
+    const [kind, key] = [this.#dice.pick(READS), this.#dice.pick(this.#keys)]
     if (kind === 'entries')
-      return this.#record({ kind, key: ALL_KEYS, consistency }, () => store.entries())
-    if (kind === 'get') return this.#record({ kind, key, consistency }, () => store.get(key))
+      return this.#record({ kind, key: ALL_KEYS, consistency }, async () =>
+        (await store.entries()).map(([name, value]) => [name, numberOf(value)]),
+      )
+    if (kind === 'get')
+      return this.#record({ kind, key, consistency }, () => store.get(key).then(numberOf))
     return this.#record({ kind: 'get', key, consistency }, async () => {
       const entry = await store.entry(key)
       this.#entries.set(key, entry)
-      return entry?.value
+      return numberOf(entry?.value)
     })
   }
 
   write(consistency: Consistency): Promise<void> {
     const [store, dice] = [this.#stores[consistency], this.#dice]
-    const [kind, key, value] = [dice.pick(WRITES), dice.pick(KEYS), dice.integer(VALUE_MAX)]
+    const [kind, key, value] = [dice.pick(WRITES), dice.pick(this.#keys), dice.integer(VALUE_MAX)]
     const ttl = dice.chance(0.2) ? 1 + dice.integer(dice.pick([30, 1000])) : undefined
     const expiry = ttl === undefined ? {} : { ttl }
     const entry = dice.chance(0.3) ? this.#entries.get(key) : undefined
-    const [ifValue, guard] = [entry?.value, entry && { ifVersion: entry.version }]
+    const [ifValue, guard] = [numberOf(entry?.value), entry && { ifVersion: entry.version }]
     if (this.#history.isAmbiguous(this.#caller, { kind, key: kind === 'clear' ? ALL_KEYS : key }))
       return this.read(consistency)
     switch (kind) {
       case 'set':
         return dice.chance(0.2)
           ? this.#record({ kind, key, value, ttl, ifValue: null }, () =>
-              store.set(key, value, { ...expiry, ifAbsent: true }),
+              store.set(key, storedOf(key, value), { ...expiry, ifAbsent: true }),
             )
           : this.#record({ kind, key, value, ttl, ifValue }, () =>
-              store.set(key, value, { ...expiry, ...guard }),
+              store.set(key, storedOf(key, value), { ...expiry, ...guard }),
             )
       case 'add':
+        if (key === LARGE_KEY) return this.read(consistency)
         return this.#record({ kind, key, value, ttl }, () => store.add(key, value, expiry))
       case 'update':
         return this.#update(consistency, key, ttl)
@@ -89,20 +108,21 @@ export class Workload {
     const [history, caller, start] = [this.#history, this.#caller, this.#history.now()]
     let attempt: Call | undefined
     let value = 0
-    const change = (found: number | undefined): number => {
+    const change = (stored: number | string | undefined): number | string => {
+      const found = numberOf(stored)
       if (attempt !== undefined) history.resolve(attempt, false)
       history.resolve(history.begin(caller, { kind: 'change', key, consistency }, start), found)
       value = this.#dice.integer(VALUE_MAX)
       const write = { kind: 'update', key, value, ttl, ifValue: found ?? null } as const
       attempt = history.begin(caller, write, start)
-      return value
+      return storedOf(key, value)
     }
     const stored = await this.#stores[consistency].update(
       key,
       change,
       ttl === undefined ? {} : { ttl },
     )
-    if (stored !== value) throw new Error(`update gave ${stored} instead of ${value}`)
+    if (numberOf(stored) !== value) throw new Error(`update gave ${stored} instead of ${value}`)
     history.resolve(attempt!, true)
   }
 

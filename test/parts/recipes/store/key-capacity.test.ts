@@ -281,11 +281,11 @@ test('decoded values take the free heap, between a 32nd and a sixth of the budge
       const table = Object.assign(tableOf(1, 1), { heapBytes })
       const row = table.rows.get('100')!
       capacity.count(table)
-      capacity.onDecoded('x'.repeat(1e6))
+      capacity.onDecoded(1e6)
       row.decoded = { value: 1, by: undefined }
-      capacity.onDecoded('x'.repeat((bytesMax - 2 * 96) / 4))
+      capacity.onDecoded(Math.floor((bytesMax - 2 * 96) / 4))
       t.truthy(row.decoded)
-      capacity.onDecoded('')
+      capacity.onDecoded(0)
       t.falsy(row.decoded)
     })
 })

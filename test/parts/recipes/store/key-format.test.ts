@@ -108,14 +108,14 @@ test('batches and checkpoints have format 2 only without sequence numbers', (t) 
     const local = { getDataSync: () => ({ data: JSON.stringify({ format }) }) }
     return readLogZnode(fakeSession({ local }), '/z', () => 'read')
   }
-  t.deepEqual([read(1), read(2)], ['read', 'read'])
+  t.deepEqual([read(1), read(2), read(3)], ['read', 'read', 'read'])
   const message = '/z does not hold the keys of a store or a rate limiter'
-  t.like(t.throws(() => read(3), { code: 'BAD_DATA', message }).cause, {
-    message: 'its format is neither 1 nor 2',
+  t.like(t.throws(() => read(4), { code: 'BAD_DATA', message }).cause, {
+    message: 'its format is not one of 1 to 3',
   })
 })
 
-test('a value is stored as a number, JSON or Base64, up to exactly 500,000 bytes', (t) => {
+test('a value is stored as a number, JSON or Base64, up to exactly 8 MiB', (t) => {
   for (const [value, stored] of [
     [-12, -12],
     [3, 3],
@@ -126,9 +126,9 @@ test('a value is stored as a number, JSON or Base64, up to exactly 500,000 bytes
     t.is(encodeValue(value), stored)
     t.deepEqual(decodeValue(stored), value)
   }
-  const message = 'the value has 500001 bytes; the limit for a store is 500000'
-  for (const value of [Buffer.alloc(500_000), '€'.repeat(166_666)]) encodeValue(value)
-  for (const value of [Buffer.alloc(500_001), `x${'€'.repeat(166_666)}`])
+  const message = 'the value has 8388609 bytes; the limit for a store is 8388608'
+  for (const value of [Buffer.alloc(2 ** 23), '€'.repeat(2_796_202)]) encodeValue(value)
+  for (const value of [Buffer.alloc(2 ** 23 + 1), `x${'€'.repeat(2_796_202)}`])
     t.throws(() => encodeValue(value), { code: 'DATA_TOO_LARGE', message })
 })
 

@@ -37,7 +37,7 @@ test('bad arguments are refused, and write nothing', async (t) => {
     store.update('k', 1 as never),
   ]
   for (const code of await Promise.all(calls.map(codeOf))) t.is(code, 'BAD_ARGUMENTS')
-  t.is(await codeOf(store.set('k', 'é'.repeat(250_000))), 'DATA_TOO_LARGE')
+  t.is(await codeOf(store.set('k', 'é'.repeat(2 ** 22))), 'DATA_TOO_LARGE')
   t.throws(() => store.get(1 as never), { code: 'BAD_ARGUMENTS' })
   t.throws(() => new Store(sessions[0], '/s', { timeout: 0 }), { code: 'BAD_ARGUMENTS' })
   t.is(sessions[0].existsSync('/s'), null)
