@@ -4,7 +4,7 @@
  */
 import type { WholeState } from '../app/view/whole-state.js'
 import { joinPath, nameOf, parentOf } from '../core/protocol/path.js'
-import { parseZnodeName } from '../recipes/log/log-znodes.js'
+import { parseUploadName, parseZnodeName } from '../recipes/log/log-znodes.js'
 import { roleOf } from '../recipes/queue/migration/old-format.js'
 import {
   SCHEDULES,
@@ -16,7 +16,7 @@ import { queueOfWorker } from '../recipes/queue/stored/worker-format.js'
 
 export const LOG = 'log'
 const OWNER = /^owner-[\da-z-]+_[\da-z]+$/
-const SEGMENT = /^segment-[\da-z-]+_[\da-z]+$/
+const SEGMENT = /^segment-[\da-z-]+_[\da-z]+(?:\.\d+)?$/
 
 /** A znode in which a queue keeps its jobs (docs/internals/queue.md). */
 export interface QueuePart {
@@ -68,6 +68,8 @@ function logPartOf(path: string): QueuePart | undefined {
   const queue = queueAbove(path, LOG, () => true)
   if (queue === undefined) return undefined
   if (OWNER.test(nameOf(path))) return { queue, role: 'owner' }
+  // The znodes of an upload belong to its batch.
+  if (parseUploadName(nameOf(path))?.kind === 'queue') return { queue, role: 'batch' }
   const name = parseZnodeName(nameOf(path))
   if (name?.kind !== 'queue') return undefined
   return { queue, role: name.role === 'head' || name.role === 'part' ? 'checkpoint' : name.role }

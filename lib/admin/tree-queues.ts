@@ -6,6 +6,8 @@
  * watch and a timer, and a program may have a queue for each user. So the table of a short queue is
  * built from the tree whenever its log has changed, as is one that no session may read.
  */
+import { chunkName, collectChunks } from '../recipes/log/chunks.js'
+import type { LargeRef } from '../recipes/log/chunks.js'
 import { READ_REFUSED, ignore } from '../app/api/ignored-errors.js'
 import type { Session } from '../app/session/session.js'
 import type { WholeState, ZnodeEntry } from '../app/view/whole-state.js'
@@ -14,12 +16,13 @@ import {
   ZXID_POSITIONS,
   asLogData,
   parseLogData,
+  parseUploadName,
   parseZnodeName,
 } from '../recipes/log/log-znodes.js'
 import type { CheckpointHead, CommandBatch, ParsedName } from '../recipes/log/log-znodes.js'
 import { OpenQueue } from '../recipes/queue/stored/open-queue.js'
 import { queueOfWorker } from '../recipes/queue/stored/worker-format.js'
-import { checkVersion } from '../recipes/queue/table/commands.js'
+import { checkVersion, withLargeCommand } from '../recipes/queue/table/commands.js'
 import type { StoredCommands } from '../recipes/queue/table/commands.js'
 import type { Head, Row } from '../recipes/queue/table/job-records.js'
 import { JobTable } from '../recipes/queue/table/job-table.js'
@@ -71,6 +74,7 @@ export class TreeQueues {
     if (queueOfWorker(path) !== undefined) extras.workers = (extras.workers ?? 0) + 1
     else if (queueOfTimer(path) !== undefined) countTimer(extras, nameOf(path), this.#wall())
     else if (queueToConvert(path) !== undefined) found.needsConversion = true
+    else if (parseUploadName(nameOf(path))) found.logBytes += data?.length ?? 0
     // Only a session's copy knows the order of batches without sequence numbers.
     else if (name) found.logBytes += name.position < ZXID_POSITIONS ? (data?.length ?? 0) : Infinity
   }
@@ -129,12 +133,17 @@ async function buildTable(znodes: WholeState['znodes'], log: string): Promise<Jo
       const { data = new Uint8Array(), ctime } = znodes.get(path)!
       return { path, role, data, ctime }
     })
+  const chunks = new Map<string, Uint8Array | undefined>()
+  for (const name of znodes.get(log)?.childNames ?? [])
+    if (parseUploadName(name)) chunks.set(name, znodes.get(joinPath(log, name))!.data)
+  const readChunks = (ref: LargeRef): Uint8Array[] | undefined =>
+    collectChunks(ref, (index) => chunks.get(chunkName('queue', ref.id, index)))
   const table = new JobTable()
   const apply = ({ role, data, ctime }: (typeof parts)[number]): void => {
     const content = parseLogData(Buffer.from(data).toString())
     if (role === 'batch') {
       const { commands, seen } = content as CommandBatch<StoredCommands>
-      return void table.apply(commands, ctime, String(seen))
+      return void table.apply(withLargeCommand(commands, readChunks), ctime, String(seen))
     }
     const { items, version, time, shiftMs, lastNumber } = content as CheckpointHead<Row> & Head
     for (const item of items) if (!('results' in item)) table.load(item)

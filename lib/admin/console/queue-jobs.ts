@@ -1,11 +1,12 @@
 /** Opens a queue for the console, finds its jobs, and reads their errors. */
 import type { Session } from '../../app/session/session.js'
 import type { LazyList } from '../../recipes/queue/lazy-list.js'
-import { errorOf, scan } from '../../recipes/queue/listing.js'
+import { errorOf, scan, withinPage } from '../../recipes/queue/listing.js'
 import type { Found, ListedState } from '../../recipes/queue/listing.js'
 import { parseNote } from '../../recipes/queue/stored/notes.js'
 import { OpenQueue } from '../../recipes/queue/stored/open-queue.js'
 import type { JobTable } from '../../recipes/queue/table/job-table.js'
+import type { Job } from '../../recipes/queue/table/job.js'
 import { candidatesOf } from '../shown-text.js'
 import { inSlices } from '../slices.js'
 
@@ -35,12 +36,19 @@ export async function scanByShownName(
 }
 
 /** Visits a long list page by page, and lets the event loop run in between. */
-export function inPages<T>(all: readonly T[], visit: (page: T[]) => Promise<void>): Promise<void> {
-  const starts = Array.from(
-    { length: Math.ceil(all.length / PAGE_SIZE) },
-    (_, at) => at * PAGE_SIZE,
-  )
-  return inSlices(starts, (start) => visit(all.slice(start, start + PAGE_SIZE)), 1)
+export function inPages<T>(
+  all: readonly T[],
+  jobOf: (item: T) => Job,
+  visit: (page: T[]) => Promise<void>,
+): Promise<void> {
+  function* pages(): Generator<T[]> {
+    for (let at = 0; at < all.length;) {
+      const page = withinPage(all.slice(at, at + PAGE_SIZE), jobOf)
+      at += page.length
+      yield page
+    }
+  }
+  return inSlices(pages(), visit, 1)
 }
 
 /** Unlike `fetchListed`, this usually reads no values. */
@@ -49,12 +57,16 @@ export function forEachError(
   all: readonly Found[],
   visit: (found: Found, error: string | undefined) => void,
 ): Promise<void> {
-  return inPages(all, async (page) => {
-    const jobs = page.map(({ job }) => job)
-    let notes = await queue.segments.read(jobs.map(({ note }) => note))
-    if (jobs.some(({ note }, at) => note !== undefined && notes[at] === undefined))
-      notes = (await queue.fetchContents(jobs, true)).map((contents) => contents?.note)
-    for (const [at, found] of page.entries())
-      visit(found, errorOf(found.state, parseNote(notes[at])))
-  })
+  return inPages(
+    all,
+    ({ job }) => job,
+    async (page) => {
+      const jobs = page.map(({ job }) => job)
+      let notes = await queue.segments.read(jobs.map(({ note }) => note))
+      if (jobs.some(({ note }, at) => note !== undefined && notes[at] === undefined))
+        notes = (await queue.fetchContents(jobs, true)).map((contents) => contents?.note)
+      for (const [at, found] of page.entries())
+        visit(found, errorOf(found.state, parseNote(notes[at])))
+    },
+  )
 }

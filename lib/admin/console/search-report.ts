@@ -123,15 +123,19 @@ async function searchJobs(
       : undefined
   }
   const { jobs } = await localTableOf(queue)
-  await inPages(Array.from(jobs.values()), async (page) => {
-    const bytes = await queue.segments.read(page.flatMap(({ value, note }) => [value, note]))
-    for (const [at, job] of page.entries()) {
-      const { number, run } = job
-      const excerpt = excerptIn(job, bytes[2 * at], bytes[2 * at + 1])
-      if (excerpt === undefined || run?.isCancelled || jobs.get(number) !== job) continue
-      add({ path: labelOf(queue.path, number), job: { queue: queue.path, number }, excerpt })
-    }
-  })
+  await inPages(
+    Array.from(jobs.values()),
+    (job) => job,
+    async (page) => {
+      const bytes = await queue.segments.read(page.flatMap(({ value, note }) => [value, note]))
+      for (const [at, job] of page.entries()) {
+        const { number, run } = job
+        const excerpt = excerptIn(job, bytes[2 * at], bytes[2 * at + 1])
+        if (excerpt === undefined || run?.isCancelled || jobs.get(number) !== job) continue
+        add({ path: labelOf(queue.path, number), job: { queue: queue.path, number }, excerpt })
+      }
+    },
+  )
 }
 
 function oneLine(text: string): string {

@@ -89,17 +89,21 @@ export function checkVersion(version: unknown): asserts version is number {
  *
  * @param slabs Where to put a copy that the application never sees.
  */
-export function copyData(data: unknown, slabs?: Slabs): Uint8Array {
+export function copyData(
+  data: unknown,
+  slabs?: Slabs,
+  bytesMax: number = DATA_BYTES_MAX,
+): Uint8Array {
   if (typeof data === 'string') {
     // `byteLength` reads the whole string, and first copies one that was concatenated.
-    if (data.length > UNCHECKED_BYTES_MAX) throw farTooLarge('data', data.length, DATA_BYTES_MAX)
-    checkSize(Buffer.byteLength(data))
+    if (data.length > UNCHECKED_BYTES_MAX) throw farTooLarge('data', data.length, bytesMax)
+    checkSize(Buffer.byteLength(data), bytesMax)
     return Buffer.from(data)
   }
   if (!types.isUint8Array(data)) {
     throw badArguments(`data must be a string or a Uint8Array, not ${describe(data)}`)
   }
-  checkSize(data.byteLength)
+  checkSize(data.byteLength, bytesMax)
   if (data.byteLength === 0) checkAttached(data)
   return slabs === undefined ? Buffer.from(data) : slabs.copyAll(data)
 }
@@ -124,9 +128,9 @@ export function farTooLarge(what: string, leastBytes: number, bytesMax: number):
   return argumentError('DATA_TOO_LARGE', message)
 }
 
-function checkSize(bytes: number): void {
-  if (bytes <= DATA_BYTES_MAX) return
-  throw argumentError('DATA_TOO_LARGE', `data has ${bytes} bytes; the limit is ${DATA_BYTES_MAX}`)
+function checkSize(bytes: number, bytesMax: number): void {
+  if (bytes <= bytesMax) return
+  throw argumentError('DATA_TOO_LARGE', `data has ${bytes} bytes; the limit is ${bytesMax}`)
 }
 
 /**

@@ -6,12 +6,13 @@ import type { OldZnode } from '../../recipes/queue/migration/old-jobs.js'
 import type { ZnodeSource } from '../../recipes/queue/migration/old-queue.js'
 import { RETRY_DELAY_MS_MAX } from '../../recipes/queue/options/delays.js'
 import type { Parcel } from '../../recipes/queue/stored/parcels.js'
+import { piecesOf } from '../../recipes/queue/stored/segment-znodes.js'
 import type { Job } from '../../recipes/queue/table/job.js'
 import type { WireStat } from '../../shell/jute/records.js'
 import { chunksOf, ignoreMissing } from '../commands/read.js'
 import type { ZnodeReader } from '../connection/znode-reader.js'
 import { EXIT, Failure } from '../failure.js'
-import { READS_MAX, SEGMENT, fetchOldContents, fetchTable, jobsOf } from './queue-contents.js'
+import { READS_MAX, fetchOldContents, fetchTable, jobsOf } from './queue-contents.js'
 import { joined, parcelOf, pauseOf, readAll, tooBusy } from './queue-contents.js'
 import type { QueueContents } from './queue-contents.js'
 
@@ -46,7 +47,7 @@ export async function fetchContents(
 async function fetchLogContents(reader: ZnodeReader, queue: string): Promise<QueueContents> {
   let table = await fetchTable(reader, queue)
   const [first, pausedUntil] = [jobsOf(table), pauseOf(table)]
-  const [segments, parcels] = [new Map<string, Uint8Array>(), new Map<number, Parcel>()]
+  const [segments, parcels] = [new Map<string, Buffer>(), new Map<number, Parcel>()]
   for (let [jobs, reads] = [first, 1]; jobs.length > 0; reads++) {
     const names = [...new Set(jobs.flatMap(segmentsOf))].filter((name) => !segments.has(name))
     const paths = names.map((name) => joinPath(queue, name))
@@ -71,7 +72,9 @@ async function fetchLogContents(reader: ZnodeReader, queue: string): Promise<Que
 }
 
 function segmentsOf({ value, note }: Job): string[] {
-  return [value, note].flatMap((one) => (typeof one === 'object' ? SEGMENT + one.segment.name : []))
+  return [value, note].flatMap((one) =>
+    typeof one === 'object' ? piecesOf(one).map(({ name }) => name) : [],
+  )
 }
 
 /** It has no ephemerals, so the attempt of a running job counts as no crash. */

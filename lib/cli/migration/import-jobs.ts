@@ -9,6 +9,7 @@
 import { createHash, randomBytes } from 'node:crypto'
 import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
 import { IMPLICIT_PARENT, KEPT } from '../../core/protocol/retention.js'
+import type { Op } from '../../app/api/op.js'
 import { FAILURE, FOLDERS, JOB_FOLDERS } from '../../recipes/queue/migration/old-format.js'
 import { queueOfOldJob, roleOf } from '../../recipes/queue/migration/old-format.js'
 import { CREATE_FLAGS } from '../../shell/jute/opcodes.js'
@@ -23,11 +24,8 @@ import type { Loss } from './import-old-jobs.js'
 import { refusalAt } from './import-scan.js'
 import { LOG, batchName, batchesOf, fetchOldContents, fetchTable } from './queue-contents.js'
 import { hasJobs, isSegment, jobsOf, joined, parcelOf, pauseOf } from './queue-contents.js'
-import { showsQueue, tableOf } from './queue-contents.js'
+import { showsQueue, tableOf, uploadTo } from './queue-contents.js'
 import type { QueueContents } from './queue-contents.js'
-
-/** The value of a larger job gets a request of its own, which a server's default limit admits. */
-const REQUEST_BYTES = 1_000_000
 
 /** The lines of one queue that hold its jobs. */
 interface QueueLines {
@@ -61,7 +59,7 @@ export async function withQueueBatches(
     }
     const batches = await missingBatchesOf(reader, target, queue)
     if (batches.length > 0 || others.has(path)) others.set(path, { ...log, sequence: undefined })
-    for (const [at, { text, segments }] of batches.entries()) {
+    for (const [at, { text, segments, large }] of batches.entries()) {
       const create = (name: string, data: Uint8Array, flags = 0) =>
         ({ kind: 'create', path: joinPath(target, name), data, acl: log.acl, flags }) as const
       const data = Buffer.from(text)
@@ -69,13 +67,14 @@ export async function withQueueBatches(
         const line = { location, path: joinPath(path, name), data, acl: log.acl }
         others.set(line.path, { ...line, retention: KEPT, request: { kind: 'multi', operations } })
       }
-      const operations: WriteOperation[] = segments.map((segment) => create(...segment))
-      const bytes = segments.reduce((sum, [, segment]) => sum + segment.length, data.length)
-      if (bytes > REQUEST_BYTES) {
-        // A running process may delete a segment that no job refers to yet.
-        const check = { kind: 'check', path: operations.at(-1)!.path, version: -1 } as const
-        add(`${batchName(at)}-value`, operations.splice(-1, 1, check))
-      }
+      const wireOf = (ops: readonly Op[]): WriteOperation[] =>
+        ops.map((one) => operationOf(one, log.acl))
+      const upload = large && uploadTo(target, large)
+      for (const [index, ops] of (upload ? [upload.begin, ...upload.steps] : []).entries())
+        add(`${batchName(at)}-upload-${index}`, wireOf(ops))
+      const operations = upload
+        ? wireOf(upload.commit)
+        : segments.map((segment) => create(...segment))
       // With the batch first, the leader would limit the queue to its share of the state.
       const batch = create(`${LOG}/queue-batch-`, data, CREATE_FLAGS.persistentSequential)
       add(batchName(at), [...operations, batch])
@@ -84,6 +83,18 @@ export async function withQueueBatches(
       losses.push({ ...loss, path: inTarget(loss.path) })
   }
   return { lines: [...others.values()], losses }
+}
+
+/** An upload only creates, checks and deletes. */
+function operationOf(one: Op, acl: WantedZnode['acl']): WriteOperation {
+  const { kind, path } = one
+  if (kind !== 'create') return { kind: kind === 'check' ? kind : 'delete', path, version: -1 }
+  const data = typeof one.data === 'string' ? Buffer.from(one.data) : one.data
+  return { kind, path, data, acl, flags: one.options?.ephemeral ? CREATE_FLAGS.ephemeral : 0 }
+}
+
+function bufferOf({ data = Buffer.of() }: WantedZnode): Buffer {
+  return Buffer.from(data.buffer, data.byteOffset, data.length)
 }
 
 function split(lines: readonly WantedZnode[]): {
@@ -129,11 +140,11 @@ async function contentsOf({ path, lines }: QueueLines): Promise<QueueContents> {
   const table = tableOf(
     lines.filter(isInLog).map((line, czxid) => ({
       path: line.path,
-      data: new TextDecoder().decode(line.data),
+      data: bufferOf(line),
       stat: { czxid, ctime: now },
     })),
   )
-  const segments = new Map(lines.map((line) => [nameOf(line.path), line.data ?? Buffer.of()]))
+  const segments = new Map(lines.map((line) => [nameOf(line.path), bufferOf(line)]))
   const parcels = jobsOf(table).map((job) => {
     const parcel = parcelOf(job, table, segments)
     if (parcel !== undefined) return parcel

@@ -4,16 +4,19 @@
  * log while its workers run.
  */
 import { joinPath, nameOf } from '../../core/protocol/path.js'
-import { parseZnodeName } from '../../recipes/log/log-znodes.js'
+import { CHUNK_BYTES_MAX, chunkName, collectChunks, planUpload } from '../../recipes/log/chunks.js'
+import type { LargeRef, UploadPlan } from '../../recipes/log/chunks.js'
+import { parseUploadName, parseZnodeName } from '../../recipes/log/log-znodes.js'
 import { PAUSED, roleOf } from '../../recipes/queue/migration/old-format.js'
 import { OldQueue } from '../../recipes/queue/migration/old-queue.js'
 import type { ZnodeSource } from '../../recipes/queue/migration/old-queue.js'
 import { GROUP_BYTES_MAX, bytesOfParcel, groupsOf } from '../../recipes/queue/stored/parcels.js'
 import { pack } from '../../recipes/queue/stored/parcels.js'
 import type { Parcel } from '../../recipes/queue/stored/parcels.js'
+import { SEGMENT_PREFIX, bytesOfSlice } from '../../recipes/queue/stored/segment-znodes.js'
 import { portableOf } from '../../recipes/queue/table/adoption.js'
-import { VERSION, checkVersion } from '../../recipes/queue/table/commands.js'
-import type { StoredCommands } from '../../recipes/queue/table/commands.js'
+import { VERSION, checkVersion, withLargeCommand } from '../../recipes/queue/table/commands.js'
+import type { Header, StoredCommands } from '../../recipes/queue/table/commands.js'
 import type { Head, Row } from '../../recipes/queue/table/job-records.js'
 import { JobTable } from '../../recipes/queue/table/job-table.js'
 import type { Job } from '../../recipes/queue/table/job.js'
@@ -24,7 +27,6 @@ import { replay } from './log-replay.js'
 import type { LogZnode } from './log-replay.js'
 
 export const LOG = 'log'
-export const SEGMENT = 'segment-'
 /** The maximum number of attempts to get a consistent read of a log. */
 export const READS_MAX = 50
 
@@ -38,12 +40,14 @@ export interface AdoptingBatch {
   readonly text: string
   /** The names and the data of the children of the queue's znode that it refers to. */
   readonly segments: readonly (readonly [name: string, data: Uint8Array])[]
+  /** Set if those are the chunks of one large segment. */
+  readonly large?: { readonly id: string; readonly data: Uint8Array }
 }
 
-/** True for the name of a batch or a checkpoint of a queue. */
+/** True for the name of a batch, a checkpoint, a chunk or an upload's record in a queue's log. */
 export function hasJobs(name: string): boolean {
-  const parsed = parseZnodeName(name)
-  return parsed?.kind === 'queue' && parsed.role !== 'lock'
+  const parsed = parseZnodeName(name) ?? parseUploadName(name)
+  return parsed?.kind === 'queue' && parsed.role !== 'lock' && parsed.role !== 'lease'
 }
 
 /**
@@ -59,7 +63,16 @@ export function batchName(position: number): string {
   return `queue-batch-${String(position).padStart(10, '0')}`
 }
 
-export function tableOf(znodes: readonly LogZnode[]): JobTable {
+/** A znode of a log with its bytes, because a chunk may end within a character. */
+type BinaryZnode = Omit<LogZnode, 'data'> & { readonly data: Buffer }
+
+export function tableOf(all: readonly BinaryZnode[]): JobTable {
+  const byName = new Map(all.map(({ path, data }) => [nameOf(path), data]))
+  const readChunks = (ref: LargeRef): Buffer[] | undefined =>
+    collectChunks(ref, (index) => byName.get(chunkName('queue', ref.id, index)))
+  const znodes = all
+    .filter(({ path }) => parseZnodeName(nameOf(path)))
+    .map((znode) => ({ ...znode, data: znode.data.toString() }))
   const table = new JobTable()
   replay<Row, StoredCommands>(znodes, {
     onHead(head) {
@@ -68,7 +81,8 @@ export function tableOf(znodes: readonly LogZnode[]): JobTable {
       Object.assign(table, { time, shiftMs, lastNumber })
     },
     onRow: (row) => table.load(row),
-    onBatch: ({ commands, seen }, wall) => void table.apply(commands, wall, String(seen)),
+    onBatch: ({ commands, seen }, wall) =>
+      void table.apply(withLargeCommand(commands, readChunks), wall, String(seen)),
   })
   return table
 }
@@ -85,8 +99,7 @@ export async function fetchTable(reader: ZnodeReader, queue: string): Promise<Jo
       reader,
       names.map((name) => joinPath(log, name)),
     )
-    if (znodes.length === names.length)
-      return tableOf(znodes.map((znode) => ({ ...znode, data: znode.data.toString() })))
+    if (znodes.length === names.length) return tableOf(znodes)
   }
   throw tooBusy(queue)
 }
@@ -100,7 +113,7 @@ export function tooBusy(path: string): Failure {
 export async function readAll(
   reader: ZnodeReader,
   paths: readonly string[],
-): Promise<(Omit<LogZnode, 'data'> & { readonly data: Buffer })[]> {
+): Promise<BinaryZnode[]> {
   const all = []
   for (const chunk of chunksOf(paths)) {
     const found = await Promise.all(chunk.map((path) => ignoreMissing(reader.data(path))))
@@ -122,14 +135,12 @@ export function jobsOf(table: JobTable): Job[] {
 export function parcelOf(
   job: Job,
   table: JobTable,
-  segments: ReadonlyMap<string, Uint8Array>,
+  segments: ReadonlyMap<string, Buffer>,
 ): Parcel | undefined {
   const [value, note] = [job.value, job.note].map((slice) => {
     if (slice === undefined) return undefined
     if (typeof slice === 'string') return Buffer.from(slice)
-    const { segment, start, bytes } = slice
-    const data = segments.get(SEGMENT + segment.name)
-    return data?.length === segment.bytes ? data.subarray(start, start + bytes) : null
+    return bytesOfSlice(slice, (name) => segments.get(name)) ?? null
   })
   if (value === null || note === null) return undefined
   return { job: portableOf(job, table), value: value ?? Buffer.of(), note }
@@ -172,19 +183,34 @@ export function batchesOf(
   if (groups.length === 0 && pausedUntil > 0) groups.push([])
   const pause = pausedUntil === Infinity ? null : pausedUntil || undefined
   let count = 0
-  return groups.map((group, at) => {
+  return groups.map((group, at): AdoptingBatch => {
     const id = idOf((count += group.length))
-    const isLarge = group.length === 1 && bytesOfParcel(group[0]!) > GROUP_BYTES_MAX
-    const packed = pack(group, at === 0 ? pause : undefined, isLarge ? `${id}v` : undefined)
-    const { command, payload, large } = packed
-    const commands: StoredCommands = [[VERSION, command[1]], command]
-    const segments = [{ name: id, data: payload }, large].flatMap((one) =>
-      one?.data ? [[SEGMENT + one.name, one.data] as const] : [],
-    )
-    return { text: JSON.stringify({ format: 1, session: 0, seen: id, commands }), segments }
+    const { command, payload: data } = pack(group, at === 0 ? pause : undefined)
+    const textOf = (header: Header): string =>
+      JSON.stringify({ format: 1, session: 0, seen: id, commands: [header, command] })
+    if (data === undefined || data.length <= CHUNK_BYTES_MAX)
+      return {
+        text: textOf([VERSION, command[1]]),
+        segments: data ? [[SEGMENT_PREFIX + id, data]] : [],
+      }
+    const { chunks } = uploadTo('/', { id, data })
+    return {
+      text: textOf([VERSION, data.length, { id, bytes: data.length, chunkBytes: CHUNK_BYTES_MAX }]),
+      segments: Array.from(chunks, ([path, chunk]) => [nameOf(path), chunk]),
+      large: { id, data },
+    }
   })
 }
 
+/** Returns the operations that write a large segment of that queue. */
+export function uploadTo(
+  queue: string,
+  { id, data }: NonNullable<AdoptingBatch['large']>,
+): UploadPlan {
+  const log = { path: joinPath(queue, LOG), kind: 'queue' } as const
+  return planUpload(log, id, { beside: data }, CHUNK_BYTES_MAX)
+}
+
 export function isSegment(path: string): boolean {
-  return /^segment-[\da-z-]+_[\da-z]+$/.test(nameOf(path))
+  return /^segment-[\da-z-]+_[\da-z]+(?:\.\d+)?$/.test(nameOf(path))
 }

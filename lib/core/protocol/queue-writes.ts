@@ -2,7 +2,7 @@
  * Recognizes the multis of a job queue, to which the leader applies rules of their own
  * (core/tree/leader/queue-space.ts). recipes/queue/stored/ defines the names of the znodes.
  */
-import { nameOf, parentOf } from './path.js'
+import { joinPath, nameOf, parentOf } from './path.js'
 import { QUOTA_RESERVE_NAME } from './quota-reserve.js'
 import type { Operation } from './request.js'
 
@@ -19,7 +19,8 @@ export interface SegmentWrite {
 
 /**
  * Recognizes a multi that creates a batch and then its segment. A batch that adds jobs says so by a
- * check of the log between the two.
+ * check of the log between the two. A large segment is written ahead in chunks, and its batch only
+ * checks the last one. A chunk with new values of jobs is followed by a check of the log too.
  */
 export function segmentWriteOf(operations: readonly Operation[]): SegmentWrite | undefined {
   // A client sets its receipt first.
@@ -27,10 +28,14 @@ export function segmentWriteOf(operations: readonly Operation[]): SegmentWrite |
   const [batch, next] = [operations[start], operations[start + 1]]
   if (batch?.kind !== 'create' || next === undefined) return undefined
   const end = batch.path.lastIndexOf(BATCH)
-  if (end < 0) return undefined
+  if (end < 0) {
+    const isChunk = next.kind === 'check' && batch.path.includes('/segment-')
+    const isOfJobs = isChunk && next.path === joinPath(parentOf(batch.path), 'log')
+    return isOfJobs ? { log: next.path, addsJobs: true } : undefined
+  }
   const log = parentOf(batch.path)
   if (next.kind === 'check' && next.path === log) return { log, addsJobs: true }
-  const isSegment = next.kind === 'create' && next.path.startsWith('/segment-', end)
+  const isSegment = next.kind !== 'delete' && next.path.startsWith('/segment-', end)
   return isSegment && !isConversion(log, operations) ? { log, addsJobs: false } : undefined
 }
 

@@ -35,13 +35,22 @@ export const PLACES: readonly Place[] = ['inLog', 'beside']
 
 type Log = Pick<LogRef, 'path' | 'kind'>
 
+export function isLarge(value: unknown): value is LargeRef {
+  return typeof value === 'object' && value !== null && 'chunkBytes' in value
+}
+
 export function chunkCountOf({ bytes, chunkBytes }: Omit<LargeRef, 'id'>): number {
   return Math.ceil(bytes / chunkBytes)
 }
 
+/** The name of a chunk in the log. */
+export function chunkName(kind: Log['kind'], id: string, index: number): string {
+  return `${kind}-chunk-${id}.${index}`
+}
+
 export function chunkPath({ path, kind }: Log, place: Place, id: string, index: number): string {
   return place === 'inLog'
-    ? joinPath(path, `${kind}-chunk-${id}.${index}`)
+    ? joinPath(path, chunkName(kind, id, index))
     : joinPath(parentOf(path), `segment-${id}.${index}`)
 }
 

@@ -4,7 +4,7 @@
  */
 import { codeOf } from '../../core/base/kind.js'
 import { handled } from '../../app/api/deferred.js'
-import { INTERRUPTED, ignoring } from '../../app/api/ignored-errors.js'
+import { INTERRUPTED, handledElsewhere, ignoring } from '../../app/api/ignored-errors.js'
 import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
@@ -25,8 +25,8 @@ const NAME_BYTES = 128
 const CHUNK_BYTES_MIN = 256
 
 interface Options {
-  /** Further operations for the multi of each chunk. */
-  readonly withChunk?: readonly Op[] | undefined
+  /** Further operations for each multi ahead of the batch. They come after its first one. */
+  readonly withEach?: readonly Op[] | undefined
   /** Puts all chunks into the multi of the batch, which must have space for them. */
   readonly isInline?: boolean | undefined
 }
@@ -84,16 +84,18 @@ export class Upload {
     await this.#discarding
     if (!isWanted()) return
     const attempt = this.#start()
-    try {
-      await attempt.sent[0]
-      while (this.#attempt === attempt && !this.isSent && isWanted()) {
-        this.#sendStep(attempt)
-        await attempt.sent.at(-WINDOW)
-      }
-      await Promise.all(attempt.sent)
-    } catch (error) {
-      onFailure(attempt, error)
+    await this.#sendSteps(attempt, isWanted).catch(
+      (error: unknown) => (attempt.failure = { error }),
+    )
+  }
+
+  async #sendSteps(attempt: Attempt, isWanted: () => boolean): Promise<void> {
+    await attempt.sent[0]
+    while (this.#attempt === attempt && !this.isSent && isWanted()) {
+      this.#sendStep(attempt)
+      await attempt.sent.at(-WINDOW)
     }
+    await Promise.all(attempt.sent)
   }
 
   /** Sends the remaining chunks at once, because the session is about to close. */
@@ -116,7 +118,7 @@ export class Upload {
 
   /** Call this if the multi of the batch has failed, with the operation that has caused that. */
   onRefusal(cause: Op | undefined, error: unknown): void {
-    if (cause && this.#attempt?.plan.commit.includes(cause)) onFailure(this.#attempt, error)
+    if (cause && this.#attempt?.plan.commit.includes(cause)) this.#attempt.failure = { error }
   }
 
   /**
@@ -152,7 +154,7 @@ export class Upload {
     const counts: Partial<Record<Place, number>> = {}
     for (const place of PLACES) counts[place] = chunkCountOf(this.refOf(place) ?? NO_DATA)
     debugLogOf(this.#log).debug('%s: deletes the chunks of a large value that was not stored', path)
-    await Promise.allSettled(sent)
+    await Promise.all(sent.map((one) => one.catch(handledElsewhere)))
     await send(session, [op.delete(leasePath(this.#log, id))])
       .catch(ignoring('end an upload', 'NO_NODE'))
       .then(() => deleteUpload({ ...this.#log, session: session.current }, id, counts))
@@ -178,12 +180,14 @@ export class Upload {
   }
 
   #sendStep({ plan, sent }: Attempt): void {
-    const [create, ...checks] = plan.steps[sent.length - 1]!
-    sent.push(handled(this.#send([create!, ...(this.#options.withChunk ?? []), ...checks])))
+    sent.push(handled(this.#send(plan.steps[sent.length - 1]!)))
   }
 
   async #send(ops: readonly Op[]): Promise<unknown> {
-    return send(this.#log.session, this.#withAcl(ops))
+    return send(
+      this.#log.session,
+      this.#withAcl(ops).toSpliced(1, 0, ...(this.#options.withEach ?? [])),
+    )
   }
 
   #withAcl(ops: readonly Op[]): Op[] {
@@ -192,10 +196,6 @@ export class Upload {
       one.kind === 'create' ? op.create(one.path, one.data, { ...one.options, acl }) : one,
     )
   }
-}
-
-function onFailure(attempt: Attempt, error: unknown): void {
-  attempt.failure = { error }
 }
 
 const NO_DATA = { bytes: 0, chunkBytes: 1 }

@@ -15,7 +15,7 @@ import { perPath } from '../common/per-path.js'
 import { fetchChildren, fetchStat, fetchZnode } from '../common/reads.js'
 import { sleep } from '../common/wait-for.js'
 import { CHECK_MS, UNREADABLE } from '../log/log-copy.js'
-import { asLogData, parseLogData, parseZnodeName } from '../log/log-znodes.js'
+import { asLogData, parseLogData, parseUploadName, parseZnodeName } from '../log/log-znodes.js'
 import type { CheckpointHead } from '../log/log-znodes.js'
 import { OpenQueue } from './stored/open-queue.js'
 import { QueueSpaces } from './stored/queue-space.js'
@@ -180,7 +180,8 @@ async function mayBeEmpty(
   log: string,
   names: readonly string[],
 ): Promise<boolean> {
-  if (!names.some(isQueueBatch)) return false
+  const hasUpload = names.some((name) => parseUploadName(name)?.kind === 'queue')
+  if (!hasUpload && !names.some(isQueueBatch)) return false
   const stats = await Promise.all(names.map((name) => fetchStat(session, joinPath(log, name))))
   return stats.reduce((sum, stat) => sum + (stat?.dataLength ?? 0), 0) <= LOG_BYTES_MAX
 }

@@ -13,6 +13,8 @@ import type { Job } from './table/job.js'
 import { labelOf, progressOf } from './working/attempt.js'
 import { isGone, orphansOf } from './working/owners.js'
 
+const PAGE_BYTES_MAX = 16 * 1024 * 1024
+
 export type ListedState = QueueState | 'completed'
 export type Listed = ListedItem | CompletedItem
 
@@ -167,4 +169,15 @@ function listedOf({ changedAt, ...fields }: Fields, contents: Contents): Listed 
     startedAt: dateOf(startedAt),
     completedAt: changedAt,
   }
+}
+
+/** Returns the first of these jobs, and at least one, whose contents may be in memory at once. */
+export function withinPage<T>(items: readonly T[], jobOf: (item: T) => Job): T[] {
+  let bytes = 0
+  const count = items.findIndex((item, at) => {
+    const { value, note } = jobOf(item)
+    bytes += (value?.bytes ?? 0) + (typeof note === 'object' ? note.bytes : 0)
+    return at > 0 && bytes > PAGE_BYTES_MAX
+  })
+  return items.slice(0, count < 0 ? undefined : count)
 }

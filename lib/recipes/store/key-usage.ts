@@ -2,9 +2,9 @@
  * The order in which a full rate limiter evicts its keys. All processes must agree on it, so it is
  * part of the stored format of the command `evict`.
  */
+import { isLarge } from '../log/chunks.js'
 import type { LargeRef } from '../log/chunks.js'
 import type { Points } from './key-points.js'
-import { isLarge } from './large-value.js'
 
 interface Counted {
   readonly value: number | string | LargeRef | Points

@@ -25,7 +25,3 @@ export class LargeValue implements LargeRef {
     return Buffer.concat(this.#chunks).toString()
   }
 }
-
-export function isLarge(value: unknown): value is LargeRef {
-  return typeof value === 'object' && value !== null && 'chunkBytes' in value
-}

@@ -14,20 +14,18 @@ import { ignoring } from '../../../app/api/ignored-errors.js'
 import { op } from '../../../app/api/op.js'
 import type { Op } from '../../../app/api/op.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
-import { OPERATION_BYTES, multisOf, payloadBytesOf, rewrite } from '../../common/multis.js'
+import { OPERATION_BYTES, multisOf, payloadBytesOf } from '../../common/multis.js'
 import type { Stat } from '../../common/persistent-watch.js'
 import { fetchTexts, fetchZnode } from '../../common/reads.js'
 import { withQuotaReserve } from '../../common/reserve.js'
 import { inSlices } from '../../common/slices.js'
 import { sleep } from '../../common/wait-for.js'
-import { batchIdOf } from '../../log/log-znodes.js'
 import type { ReadableLog } from '../../log/log-znodes.js'
 import { RETRY_DELAY_MS_MAX } from '../options/delays.js'
 import { logQueue } from '../stored/debug-log.js'
 import type { JobWrites } from '../stored/job-writes.js'
 import { GROUP_BYTES_MAX, bytesOfParcel, groupsOf, pack } from '../stored/parcels.js'
 import type { Packed } from '../stored/parcels.js'
-import { segmentPath } from '../stored/segments.js'
 import { FOLDERS, JOB_FOLDERS, roleOf } from './old-format.js'
 import { OldQueue } from './old-queue.js'
 import type { OldJob, ZnodeSource } from './old-queue.js'
@@ -135,29 +133,18 @@ export class Conversion {
     }
     for (const group of groupsOf(jobs, sharesOf)) {
       this.#onProgress()
-      const isLarge = sharesOf(group[0]!)[1]! > 1
       // Items can share an id's marker. The further records of a job with that many are leftovers.
       const paths = [...new Set(group.flatMap((job) => job.paths))].slice(0, DELETIONS_MAX)
-      await this.#send(pack(group, undefined, isLarge ? batchIdOf(session) : undefined), paths)
+      await this.#send(pack(group, undefined), paths)
     }
     if (jobs.length === 0) await new Promise<void>((resolve) => session.clock.afterTurn(resolve))
     this.#onProgress()
   }
 
-  async #send({ command, payload, large }: Packed, paths: readonly string[]): Promise<void> {
-    const session = this.#session
+  async #send({ command, payload }: Packed, paths: readonly string[]): Promise<void> {
     const { log, writes } = this.#queue
     this.#hasConverted = true
     const ops: Op[] = paths.map((path) => op.delete(path))
-    if (large !== undefined) {
-      const path = segmentPath(log, large.name)
-      const creation = op.create(path, large.data, { acl: log.source.childAcl() })
-      // A client's request has no space for more. No process deletes the segment as an orphan,
-      // because that waits for the conversion too.
-      if (!session.hasWholeTree)
-        await withQuotaReserve(this.#queue.path, (more) => rewrite(session, [creation, ...more]))
-      ops.push(session.hasWholeTree ? creation : op.check(path))
-    }
     await withQuotaReserve(log.path, async (reserving) => {
       if (reserving.length > 0) await this.#createLog(reserving)
       await writes.sendWith([...ops, ...reserving], command, payload)

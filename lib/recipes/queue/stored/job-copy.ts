@@ -3,9 +3,10 @@
  */
 import { TransientSet } from '../../../core/base/transient.js'
 import type { Stat } from '../../common/persistent-watch.js'
+import type { LargeRef } from '../../log/chunks.js'
 import { LogCopy } from '../../log/log-copy.js'
 import type { CheckpointHead, CommandBatch } from '../../log/log-znodes.js'
-import { checkVersion } from '../table/commands.js'
+import { checkVersion, withLargeCommand } from '../table/commands.js'
 import type { Result, StoredCommands } from '../table/commands.js'
 import { JobOrder } from '../table/job-order.js'
 import type { Head, Row } from '../table/job-records.js'
@@ -72,8 +73,10 @@ export class JobCopy extends LogCopy<JobTable, Result> {
     this.#isOwnBatch = this.ownBatches.has(seen)
     this.#isNewBatch = czxid > this.#newestZxid
     if (this.#isNewBatch) this.#newestZxid = czxid
-    return this.table.apply(commands, ctime, String(seen))
+    return this.table.apply(withLargeCommand(commands, this.#readChunks), ctime, String(seen))
   }
+
+  readonly #readChunks = (ref: LargeRef): Buffer[] | undefined => this.readChunks(ref)
 
   protected count(table: JobTable | undefined): void {
     this.limit.count(table)

@@ -7,6 +7,7 @@ import { handled } from '../../../app/api/deferred.js'
 import { op } from '../../../app/api/op.js'
 import type { Op } from '../../../app/api/op.js'
 import { stateBytesOf } from '../../common/budgets.js'
+import { payloadBytesOf } from '../../common/multis.js'
 import { lastingReserveOps } from '../../common/reserve.js'
 import { BatchedCall } from '../../common/timeouts.js'
 import type { CallLimits } from '../../common/timeouts.js'
@@ -16,10 +17,12 @@ import { LogWrites } from '../../log/log-writes.js'
 import type { Batch, BatchHooks } from '../../log/log-writes.js'
 import { useReserve } from '../../log/log-znodes.js'
 import type { ReadableLog } from '../../log/log-znodes.js'
+import type { Upload } from '../../log/uploads.js'
 import { VERSION } from '../table/commands.js'
 import type { Command, Complete, Header, Put, Replace, Result } from '../table/commands.js'
 import { log as debugLog } from './debug-log.js'
 import type { JobCopy } from './job-copy.js'
+import { uploadOf } from './job-uploads.js'
 import type { QueueSpace } from './queue-space.js'
 import {
   RefusedBatches,
@@ -56,6 +59,7 @@ export class JobWrite implements LogWrite {
   /** It has as many bytes as the command says. */
   payload: Payload | undefined
   ops: readonly Op[] | undefined
+  upload: Upload | undefined
   /** Returns what takes the place of a `complete` that has returned `'awaited'`. */
   withNote: (() => readonly [Command, string]) | undefined
   /** The refusal for which the payload was left out. */
@@ -188,6 +192,8 @@ export class JobWrites extends LogWrites<JobWrite, Result> {
   protected admission(): (call: JobWrite) => number {
     let room: Room | undefined
     let jobs = this.#jobsInFlight
+    // The paths of a request are left out here, because they have no more than the other half.
+    const smallBytes = payloadBytesOf(this.log.session) / 2
     return (call) => {
       const command = typeof call.command === 'function' ? call.command() : call.command
       if (command === undefined) call.answer.resolve(false)
@@ -199,8 +205,18 @@ export class JobWrites extends LogWrites<JobWrite, Result> {
           call.answer.reject(queueFullError(this.#target.path, room.limit))
         else jobs += puts.length
       }
-      return command === undefined ? 0 : bytesAtMost(command, call.payload)
+      if (command === undefined || call.upload !== undefined) return 0
+      const bytes = bytesAtMost(command, call.payload)
+      if ((bytes <= smallBytes && call.ops === undefined) || !call.answer.isOpen) return bytes
+      if (this.#isFull) shorten(call)
+      call.upload = uploadOf(this.log, call)
+      return bytes
     }
+  }
+
+  get #isFull(): boolean {
+    const { session } = this.log
+    return stateBytesOf(session) > FULL_SHARE * session.origin.stateLimitBytes()
   }
 
   readonly #hasId = ([, , id]: Put | Replace): boolean => {
@@ -218,14 +234,14 @@ export class JobWrites extends LogWrites<JobWrite, Result> {
       if (!isDuplicate()) throw error
       return 0
     }
-    this.onEnd(call)
+    this.end(call)
     this.enqueue(new Read(confirm, call.answer))
   }
 
   protected batchOf(calls: readonly JobWrite[], batchId: string): Batch {
     const { log } = this
-    const isFull = stateBytesOf(log.session) > FULL_SHARE * log.session.origin.stateLimitBytes()
-    const reserves = isFull && calls.length > 0 && calls.every(mayUseReserve)
+    const upload = calls[0]?.upload
+    const reserves = this.#isFull && calls.length > 0 && !upload && calls.every(mayUseReserve)
     if (reserves) calls.forEach(shorten)
     const hasSegment = needsSegment(calls)
     let segmentBytes = 0
@@ -240,13 +256,14 @@ export class JobWrites extends LogWrites<JobWrite, Result> {
         return ['complete', 0, ...command.slice(2, 5), call.payload, ...command.slice(6)]
       segmentBytes += command[1] as number
       addsJobs ||= addsJob(call)
-      return command
+      return upload?.refOf('inLog') ?? command
     })
-    const header: Header = [VERSION, segmentBytes]
+    const large = upload?.refOf('beside')
+    const header: Header = large ? [VERSION, segmentBytes, large] : [VERSION, segmentBytes]
     if (calls.length > 0) this.#copy.ownBatches.add(batchId)
     // The leader recognizes these operations by their order (core/protocol/queue-writes.ts).
     const ops: Op[] = addsJobs ? [op.check(log.path)] : []
-    if (segmentBytes > 0) {
+    if (segmentBytes > 0 && large === undefined) {
       const acl = log.source.childAcl()
       ops.push(op.create(segmentPath(log, batchId), segmentOf(calls, segmentBytes), { acl }))
     }

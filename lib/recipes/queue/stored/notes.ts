@@ -1,4 +1,5 @@
 /** The *note* of a job: the JSON that its last attempt has left in a segment. */
+import { VALUE_BYTES_MAX } from '../../../core/base/limits.js'
 import { explain } from '../../../core/base/explanation.js'
 import { isError, reasonOf } from '../../../core/base/kind.js'
 import { encodeValue } from '../../../app/api/value-text.js'
@@ -37,19 +38,15 @@ function stackOf(error: unknown): string | undefined {
 export function resultNote(
   result: unknown,
   fields: Pick<Note, 'progress' | 'startedAt'>,
-  bytesMax: number,
 ): { readonly text: string; readonly error?: string } {
   let error: string
   try {
     const { progress, startedAt } = fields
-    const text = JSON.stringify({
-      progress,
-      startedAt,
-      result: result === undefined ? undefined : encodeValue(result),
-    })
-    const bytes = Buffer.byteLength(text)
-    if (bytes <= bytesMax) return { text }
-    error = `its record must have at most ${bytesMax} bytes, not ${bytes}`
+    const text = result === undefined ? undefined : encodeValue(result, VALUE_BYTES_MAX)
+    const bytes = Buffer.byteLength(text ?? '')
+    if (bytes <= VALUE_BYTES_MAX)
+      return { text: JSON.stringify({ progress, startedAt, result: text }) }
+    error = `the value has ${bytes} bytes; the limit is ${VALUE_BYTES_MAX}`
   } catch (thrown) {
     error = reasonOf(thrown).slice(0, REASON_LENGTH_MAX)
   }

@@ -33,7 +33,9 @@ function withinOneRead(moves: Move[]): Move[] {
   let bytes = 0
   for (const [at, { slice }] of moves.entries()) {
     if (bytes >= READ_BYTES_MAX) return moves.slice(0, at)
-    if (!read.has(slice.segment)) bytes += slice.segment.bytes
+    // Only the chunks of the slice are read.
+    if (slice.segment.chunkBytes > 0) bytes += slice.bytes
+    else if (!read.has(slice.segment)) bytes += slice.segment.bytes
     read.add(slice.segment)
   }
   return moves

@@ -18,8 +18,6 @@ export interface Packed {
   readonly command: Adopt
   /** The data of the batch's segment. */
   readonly payload: Buffer | undefined
-  /** The segment of a large value, with which the note might not fit into one znode. */
-  readonly large: { readonly name: string; readonly data: Uint8Array } | undefined
 }
 
 /** Estimates the bytes of the parcel in a request. */
@@ -52,23 +50,15 @@ export function* groupsOf<T>(
   if (group.length > 0) yield group
 }
 
-/** @param largeName If it is given, the value of the only parcel gets a segment of that name. */
-export function pack(
-  parcels: readonly Parcel[],
-  pausedUntil: Adoption['pausedUntil'],
-  largeName?: string,
-): Packed {
-  const data = parcels[0]?.value
-  const large = largeName !== undefined && data?.length ? { name: largeName, data } : undefined
+export function pack(parcels: readonly Parcel[], pausedUntil: Adoption['pausedUntil']): Packed {
   const jobs = parcels.map(({ job, value, note }): AdoptedJob => ({
     valueBytes: value.length,
     noteBytes: note?.length,
-    valueSegment: large?.name,
     ...job,
   }))
   const payload = Buffer.concat(
-    parcels.flatMap(({ value, note }) => [...(large ? [] : [value]), ...(note ? [note] : [])]),
+    parcels.flatMap(({ value, note }) => (note ? [value, note] : [value])),
   )
   const command: Adopt = ['adopt', payload.length, { jobs, pausedUntil }]
-  return { command, payload: payload.length > 0 ? payload : undefined, large }
+  return { command, payload: payload.length > 0 ? payload : undefined }
 }

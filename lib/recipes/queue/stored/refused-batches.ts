@@ -12,6 +12,7 @@ import { parentOf } from '../../../core/protocol/path.js'
 import { INTERRUPTED, ignore } from '../../../app/api/ignored-errors.js'
 import { syncAhead } from '../../log/log-znodes.js'
 import type { LogRef } from '../../log/log-znodes.js'
+import type { Upload } from '../../log/uploads.js'
 import type { Command, Put, Replace } from '../table/commands.js'
 import type { Note } from './notes.js'
 import type { QueueSpace } from './queue-space.js'
@@ -44,6 +45,7 @@ export type Refusal = 'QUOTA_EXCEEDED' | 'NO_AUTH'
 export interface RefusableWrite {
   command: Command | (() => Command | undefined)
   payload: string | Uint8Array | undefined
+  upload?: Upload | undefined
   /** Why its error or its result was left out. */
   omittedFor: Refusal | undefined
   isShortened: boolean
@@ -95,6 +97,8 @@ function setNote(call: RefusableWrite, note: string | undefined): void {
   const bytes = note === undefined ? 0 : Buffer.byteLength(note)
   call.command = (call.command as readonly unknown[]).with(1, bytes) as unknown as Command
   call.payload = note
+  void call.upload?.discard()
+  call.upload = undefined
 }
 
 /** Returns true if any call had a note. */

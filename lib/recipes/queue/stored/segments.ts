@@ -3,8 +3,9 @@
  * jobs. They lie beside the log and not in it, so a checkpoint copies no value, and a client
  * downloads only those that it needs.
  *
- * A segment is created in the multi of its batch, never changes, and is never used again once no
- * job refers to it, except after a restore. So only the session that saw it unused may delete it.
+ * A segment is created in the multi of its batch, or in chunks ahead of it. It never changes, and
+ * is never used again once no job refers to it, except after a restore. So only the session that
+ * saw it unused may delete it.
  */
 import { codeOf } from '../../../core/base/kind.js'
 import { joinPath, parentOf } from '../../../core/protocol/path.js'
@@ -17,41 +18,42 @@ import type { Coordinator } from '../../../app/session/coordinator.js'
 import { failedOp, multisOf } from '../../common/multis.js'
 import { fetchChildren, fetchZnode, peekStat } from '../../common/reads.js'
 import { ZNODE_BYTES } from '../../log/log-copy.js'
+import { parseUploadName } from '../../log/log-znodes.js'
 import type { LogRef } from '../../log/log-znodes.js'
 import { Slice } from '../table/job.js'
 import type { Job, Segment } from '../table/job.js'
+import { SEGMENT_PREFIX, bytesOfSlice, piecesOf, znodeNamesOf } from './segment-znodes.js'
+import type { Piece } from './segment-znodes.js'
 
-const PREFIX = 'segment-'
 /**
- * Ends with a batch id. The queue's znode may have children of the program too. An import's ids
- * begin with a hash. It may create a large value, whose name ends with `v`, ahead of its batch.
+ * Has the id of a batch or of an upload. The queue's znode may have children of the program too. An
+ * import's ids begin with a hash.
  */
-const NAME = /^segment-(?:-?[\da-z]+_[\da-z]+|[\da-f]+-\d+_[\da-f]+)$/
-/** The cache keeps at least the segment that was read last. */
+const NAME = /^segment-(-?[\da-z]+_[\da-z]+|[\da-f]+-\d+_[\da-f]+)(\.\d+)?$/
+/** The chunks that one read has in flight. A client's other answers wait behind them. */
+const WINDOW = 2
+/** The cache keeps at least the znode that was read last. */
 const CACHED_BYTES_MAX = 1024 * 1024
 /** Unused segments are deleted at once if they take this many bytes, and otherwise periodically. */
 const UNUSED_BYTES_MAX = 256 * 1024
 
 export function segmentPath({ path }: LogRef, name: string): string {
-  return joinPath(parentOf(path), PREFIX + name)
+  return joinPath(parentOf(path), SEGMENT_PREFIX + name)
 }
 
-/** The read of a segment. `data` stays `undefined` if it is gone. */
+/** The read of a znode. `data` stays `undefined` if it is gone. */
 interface Fetch {
   readonly done: Promise<void>
+  readonly bytes: number
   data: Buffer | undefined
-}
-
-function bytesIn(fetch: Fetch | undefined, { start, bytes }: Slice): Buffer | undefined {
-  return fetch?.data?.subarray(start, start + bytes)
 }
 
 export class Segments {
   /** True if a deletion was interrupted since the last call of `deleteOrphans`. */
   hasOrphans = false
   readonly #log: LogRef
-  /** The segment that was read last comes last. */
-  readonly #cache = new Map<Segment, Fetch>()
+  /** By the names of the znodes. The one that was read last comes last. */
+  readonly #cache = new Map<string, Fetch>()
   #cachedBytes = 0
   #unused: string[] = []
   #unusedBytes = 0
@@ -72,30 +74,47 @@ export class Segments {
    * slice is, or if its segment is gone.
    */
   async read(slices: readonly Job['note'][]): Promise<(Buffer | undefined)[]> {
-    const fetches = new Map<Segment, Fetch>()
-    for (const slice of slices)
-      if (slice instanceof Slice && !fetches.has(slice.segment))
-        fetches.set(slice.segment, this.#fetch(slice.segment))
+    const fetches = new Map<string, Fetch>()
+    const chunks: Piece[] = []
+    for (const slice of slices) {
+      if (!(slice instanceof Slice)) continue
+      for (const piece of piecesOf(slice)) {
+        if (slice.segment.chunkBytes > 0) chunks.push(piece)
+        else if (!fetches.has(piece.name)) fetches.set(piece.name, this.#fetch(piece))
+      }
+    }
+    const pending: Promise<void>[] = []
+    for (const piece of chunks) {
+      if (fetches.has(piece.name)) continue
+      if (pending.length === WINDOW) await pending.shift()
+      const fetching = this.#fetch(piece)
+      fetches.set(piece.name, fetching)
+      pending.push(fetching.done)
+    }
     for (const { done } of fetches.values()) await done
+    const dataOf = (name: string): Buffer | undefined => fetches.get(name)?.data
     return slices.map((slice) => {
-      if (slice instanceof Slice) return bytesIn(fetches.get(slice.segment), slice)
+      if (slice instanceof Slice) return bytesOfSlice(slice, dataOf)
       return slice === undefined ? slice : Buffer.from(slice)
     })
   }
 
-  /** Returns the bytes of a slice if its segment is in the cache. */
+  /** Returns the bytes of a slice if its znodes are in the cache. */
   peek(slice: Slice): Buffer | undefined {
-    return bytesIn(this.#cache.get(slice.segment), slice)
+    return bytesOfSlice(slice, this.#cachedData)
   }
 
+  readonly #cachedData = (name: string): Buffer | undefined => this.#cache.get(name)?.data
+
   clearCache(): void {
-    for (const segment of this.#cache.keys()) this.#evict(segment)
+    for (const name of this.#cache.keys()) this.#evict(name)
   }
 
   /** Returns true if `deleteUnused` is due. */
-  onUnused({ name, bytes }: Segment): boolean {
-    if (this.#unused.push(name) === 1) this.#freedIn = this.#log.session.current
-    this.#unusedBytes += bytes + ZNODE_BYTES
+  onUnused(segment: Segment): boolean {
+    if (this.#unused.length === 0) this.#freedIn = this.#log.session.current
+    for (const name of znodeNamesOf(segment)) this.#unused.push(name)
+    this.#unusedBytes += segment.bytes + ZNODE_BYTES
     return this.#unusedBytes >= UNUSED_BYTES_MAX
   }
 
@@ -115,46 +134,58 @@ export class Segments {
     const { current } = session
     this.hasOrphans = false
     const children = await fetchChildren(session, parentOf(path))
-    const names = children.flatMap((name) => (NAME.test(name) ? name.slice(PREFIX.length) : []))
+    const found = children.map((name) => NAME.exec(name)).filter((match) => match !== null)
+    // A chunk's upload has a record until its batch is written, so the records are listed first.
+    const inLog = found.some((match) => match[2]) ? await fetchChildren(session, path) : []
+    const uploading = new Set(inLog.map((name) => parseUploadName(name)?.id))
     const used = await fetchUsed()
+    const orphans = found.filter(([, id]) => !used.has(id!) && !uploading.has(id))
     await this.#delete(
       current,
-      names.filter((name) => !used.has(name)),
+      orphans.map(([name]) => name),
     )
   }
 
-  #fetch(segment: Segment): Fetch {
-    let fetching = this.#cache.get(segment)
-    if (fetching !== undefined) this.#evict(segment)
+  #pathOf(name: string): string {
+    return joinPath(parentOf(this.#log.path), name)
+  }
+
+  #fetch({ name, znodeBytes: bytes }: Piece): Fetch {
+    let fetching = this.#cache.get(name)
+    if (fetching !== undefined) this.#evict(name)
     else {
       const { session } = this.#log
-      const path = segmentPath(this.#log, segment.name)
-      const read = session.scope.held.overtake(() => fetchZnode(session, path))
+      const read = session.scope.held.overtake(() => fetchZnode(session, this.#pathOf(name)))
       const done = read.then(
-        (found) =>
-          void (fetching!.data = found?.data.length === segment.bytes ? found.data : undefined),
+        (found) => {
+          // A restore can bring the znode back.
+          if (found?.data.length === bytes) fetching!.data = found.data
+          else this.#evict(name)
+        },
         (error: unknown) => {
-          this.#evict(segment)
+          this.#evict(name)
           throw error
         },
       )
-      fetching = { done: handled(done), data: undefined }
+      fetching = { done: handled(done), bytes, data: undefined }
     }
     for (const oldest of this.#cache.keys()) {
-      if (this.#cachedBytes + segment.bytes <= CACHED_BYTES_MAX) break
+      if (this.#cachedBytes + bytes <= CACHED_BYTES_MAX) break
       this.#evict(oldest)
     }
-    this.#cache.set(segment, fetching)
-    this.#cachedBytes += segment.bytes + ZNODE_BYTES
+    this.#cache.set(name, fetching)
+    this.#cachedBytes += bytes + ZNODE_BYTES
     return fetching
   }
 
-  #evict(segment: Segment): void {
-    if (this.#cache.delete(segment)) this.#cachedBytes -= segment.bytes + ZNODE_BYTES
+  #evict(name: string): void {
+    const fetching = this.#cache.get(name)
+    if (fetching !== undefined) this.#cachedBytes -= fetching.bytes + ZNODE_BYTES
+    this.#cache.delete(name)
   }
 
   async #delete(session: Coordinator, names: readonly string[]): Promise<void> {
-    const ops = names.map((name) => op.delete(segmentPath(this.#log, name))).filter(this.#mayExist)
+    const ops = names.map((name) => op.delete(this.#pathOf(name))).filter(this.#mayExist)
     await Promise.all(Array.from(multisOf(session, [], ops), (multi) => this.#send(session, multi)))
   }
 

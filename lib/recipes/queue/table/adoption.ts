@@ -31,8 +31,6 @@ export interface PortableJob {
 export interface AdoptedJob extends PortableJob {
   readonly valueBytes: number
   readonly noteBytes?: number | undefined
-  /** If this is set, the value is the whole segment of that name instead. */
-  readonly valueSegment?: string | undefined
 }
 
 export interface Adoption {

@@ -7,6 +7,8 @@
  * before it. A command with `run` has an effect only during that run, and one with `version` only
  * while the job has that version.
  */
+import { isLarge } from '../../log/chunks.js'
+import type { LargeRef } from '../../log/chunks.js'
 import type { Adoption } from './adoption.js'
 import type { JobOptions, JobState } from './job.js'
 
@@ -168,7 +170,25 @@ export type Result = boolean | number | 'conflict' | 'full' | 'awaited' | readon
 /** The commands of a batch, after a header. A batch without commands has no header either. */
 export type StoredCommands = readonly [] | readonly [Header, ...Command[]]
 
-export type Header = readonly [version: number, segmentBytes: number]
+/** `large` is set if the segment is split into chunks. */
+export type Header = readonly [version: number, segmentBytes: number, large?: LargeRef]
+
+/**
+ * In a batch, the JSON of a single command may be large data in the log. Returns the commands with
+ * that one in place of its reference.
+ *
+ * @throws TypeError if `readChunks` returns `undefined`.
+ */
+export function withLargeCommand(
+  stored: StoredCommands,
+  readChunks: (ref: LargeRef) => readonly Uint8Array[] | undefined,
+): StoredCommands {
+  const ref: unknown = stored[1]
+  if (!isLarge(ref)) return stored
+  const chunks = readChunks(ref)
+  if (chunks === undefined) throw new TypeError('a chunk of its command was deleted or changed')
+  return [stored[0]!, JSON.parse(Buffer.concat(chunks).toString()) as Command]
+}
 
 export function checkVersion(version: unknown): void {
   if (version !== VERSION) throw new TypeError(`its version is ${String(version)}, not ${VERSION}`)

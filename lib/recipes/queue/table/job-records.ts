@@ -16,7 +16,7 @@ const ROW_BYTES = 100
 /** The rows of a checkpoint. The segments come before the jobs that use them. */
 export type Row =
   | JobFields
-  | readonly [kind: 'segment', name: string, bytes: number, writtenAt: number]
+  | readonly [kind: 'segment', name: string, bytes: number, writtenAt: number, chunkBytes?: number]
   | readonly [kind: 'paused', until: number | null]
 
 /** The fields of a checkpoint's head. */
@@ -82,7 +82,10 @@ export class JobRecords implements LogTable {
     const [segments, jobs] = [Array.from(this.segments.values()), Array.from(this.jobs.values())]
     function* rows(): Generator<RowFields> {
       yield* others
-      for (const { name, bytes, writtenAt } of segments) yield ['segment', name, bytes, writtenAt]
+      for (const { name, bytes, writtenAt, chunkBytes } of segments)
+        yield chunkBytes
+          ? ['segment', name, bytes, writtenAt, chunkBytes]
+          : ['segment', name, bytes, writtenAt]
       for (const job of jobs) yield saved.get(job) ?? fieldsOf(job)
     }
     const head: Head = { version: VERSION, lastNumber: this.lastNumber }
@@ -92,7 +95,7 @@ export class JobRecords implements LogTable {
   /** Adds a row of a checkpoint. Throws if it has another format. */
   load(row: Row): void {
     const kind = row[0]
-    if (kind === 'segment') this.segments.set(row[1], new Segment(row[1], row[2], row[3]))
+    if (kind === 'segment') this.segments.set(row[1], new Segment(row[1], row[2], row[3], row[4]))
     else if (kind === 'paused') this.pausedUntil = row[1] ?? Infinity
     else if (typeof kind === 'number') this.add(jobOf(row, this.segments))
     else throw new TypeError(`no row is of the kind ${JSON.stringify(kind)}`)

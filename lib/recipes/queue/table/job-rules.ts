@@ -7,8 +7,8 @@ import type { Adoption } from './adoption.js'
 import type { BackOff, Complete, Fail, Put, PutAll, Replace, Result } from './commands.js'
 import type { Take, Target, Trim } from './commands.js'
 import { JobRecords } from './job-records.js'
-import { Job, Segment, Slice } from './job.js'
-import type { Crash, Run } from './job.js'
+import { Job, Slice } from './job.js'
+import type { Crash, Run, Segment } from './job.js'
 
 export class JobRules extends JobRecords {
   /** Grows when a run is ended or cancelled by somebody else than its owner. It is not stored. */
@@ -75,14 +75,11 @@ export class JobRules extends JobRecords {
     if (pausedUntil !== undefined)
       this.pausedUntil = Math.max(this.pausedUntil, (pausedUntil ?? Infinity) + this.shiftMs)
     for (const one of jobs) {
-      const { id, state, valueBytes, valueSegment: name } = one
+      const { id, state, valueBytes } = one
       const isTaken = state === undefined && id !== undefined && this.byId.has(id)
       const job = adopt(isTaken ? { ...one, id: undefined } : one, ++this.lastNumber, this)
-      if (name !== undefined) this.segments.set(name, new Segment(name, valueBytes, this.time))
       job.version = this.batchId
-      job.value = name
-        ? new Slice(this.segments.get(name)!, 0, valueBytes)
-        : this.nextSlice(valueBytes)
+      job.value = this.nextSlice(valueBytes)
       job.note = this.nextSlice(one.noteBytes ?? 0)
       this.add(job)
     }

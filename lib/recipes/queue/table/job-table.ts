@@ -37,13 +37,16 @@ export class JobTable extends JobRules {
     const header = stored[0]
     const commands = stored.slice(1) as Command[]
     if (header !== undefined) checkVersion(header[0])
-    const segment = header?.[1] ? new Segment(batchId, header[1], this.time) : undefined
+    const large = header?.[2]
+    const segment = header?.[1]
+      ? new Segment(large?.id ?? batchId, header[1], this.time, large?.chunkBytes)
+      : undefined
     this.batchId = batchId
     this.wall = wall
     this.batchSegment = segment
     this.segmentOffset = 0
     if (segment !== undefined) {
-      this.segments.set(batchId, segment)
+      this.segments.set(segment.name, segment)
       // A command may free what an earlier one has stored, and a later one may store more.
       segment.usedBytes += 1
     }

@@ -4,18 +4,24 @@ import type { Carrier } from '../../../app/api/job-channels.js'
 /** A waiting job whose `dueAt` is in the future counts as delayed. */
 export type JobState = 'waiting' | 'running' | 'dead' | 'completed'
 
-/** A znode with the values, results and errors of one batch. It is named by the batch's id. */
+/**
+ * A znode with the values, results and errors of one batch. It is named by the batch's id. A large
+ * one is split into chunks (../../log/chunks.ts), and is named by the id of their upload.
+ */
 export class Segment {
   readonly name: string
   readonly bytes: number
   readonly writtenAt: number
+  /** 0 unless it is split. */
+  readonly chunkBytes: number
   /** The bytes of the slices that jobs refer to. At 0, the znode can be deleted. */
   usedBytes = 0
 
-  constructor(name: string, bytes: number, writtenAt: number) {
+  constructor(name: string, bytes: number, writtenAt: number, chunkBytes = 0) {
     this.name = name
     this.bytes = bytes
     this.writtenAt = writtenAt
+    this.chunkBytes = chunkBytes
   }
 }
 

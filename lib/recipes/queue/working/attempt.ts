@@ -2,6 +2,8 @@
  * One run of a job in this process: whether it is still held, its signals, and the writes that end
  * it. The program sees it as a `QueueItem`.
  */
+import { VALUE_BYTES_MAX } from '../../../core/base/limits.js'
+import { copyData } from '../../../app/api/arguments.js'
 import { ZooKeeperError } from '../../../core/protocol/zookeeper-error.js'
 import { CallerContext } from '../../../app/api/caller-context.js'
 import { handledElsewhere } from '../../../app/api/ignored-errors.js'
@@ -13,7 +15,6 @@ import { keepMsOf } from '../../common/ownership.js'
 import { logJob } from '../stored/debug-log.js'
 import type { JobWrite } from '../stored/job-writes.js'
 import type { OpenQueue } from '../stored/open-queue.js'
-import { checkFits } from '../stored/put-command.js'
 import type { Command } from '../table/commands.js'
 import type { Job, JobOptions, Run } from '../table/job.js'
 import { Suspects } from './suspects.js'
@@ -229,11 +230,12 @@ export class Attempt {
   }
 
   /** @throws ZooKeeperError if the attempt is not held, or the value does not fit. */
-  async update(value: Buffer): Promise<void> {
+  async update(text: string): Promise<void> {
+    const { buffer, byteOffset, length } = copyData(text, undefined, VALUE_BYTES_MAX)
+    const value = Buffer.from(buffer, byteOffset, length)
     if (!this.isHeld) throw this.#lossReason ?? lossOf(this.path, true)
-    const { session, path, writes } = this.holder.queue
+    const { writes } = this.holder.queue
     const command: Command = ['update', value.length, this.job.number, this.run.id]
-    checkFits(session, path, command)
     if ((await writes.submit(command, value).result) === false) throw lossOf(this.path, true)
     this.value = value
   }

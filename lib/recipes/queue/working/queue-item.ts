@@ -213,7 +213,7 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
     const attempt = this.#attempt
     const storing = async (): Promise<void> => {
       if (this.#hasTimedOut) throw attempt.interruption
-      await attempt.update(Buffer.from(encode()))
+      await attempt.update(encode())
     }
     return storing().catch((error: unknown) => {
       attempt.mayKnow = true

@@ -258,12 +258,7 @@ export class Worker implements Receiver {
     const { progress, run, holder } = attempt
     if (log.isEnabled) logJob(holder.queue, attempt.job, 'has finished attempt %d', item.attempt)
     const fields = { progress, startedAt: run.startedAt }
-    const encode = () =>
-      resultNote(
-        item.returned ? item.returned.result : result,
-        fields,
-        payloadBytesOf(holder.session),
-      )
+    const encode = () => resultNote(item.returned ? item.returned.result : result, fields)
     const note = this.#plan.keepCompleted ? encode() : () => encode().text
     const storing = attempt.isHeld
       ? this.#complete(attempt, item, note)

@@ -68,7 +68,7 @@ inBoth('the newest replacement that can be stored counts', async (t, { queue }) 
     queue.put('1', REPLACE),
     queue.put('2', REPLACE),
     queue.put('3', REPLACE),
-    codeOf(queue.put('x'.repeat(2 ** 21), REPLACE)),
+    codeOf(queue.put('x'.repeat(2 ** 23 + 1), REPLACE)),
     codeOf(queue.put('5', { ...REPLACE, signal: stop.signal })),
   ]
   stop.abort('stopped')
@@ -180,7 +180,7 @@ test('a put that is too large rejects behind a replacement that is aborted in fl
       replace('b'),
       replace('b', stop.signal),
     ])
-    const large = codeOf(queue.put('x'.repeat(2 ** 21), { key: 'k' }))
+    const large = codeOf(queue.put('x'.repeat(2 ** 23 + 1), { key: 'k' }))
     await world.advance(abortMs)
     stop.abort()
     t.is(await large, 'DATA_TOO_LARGE')

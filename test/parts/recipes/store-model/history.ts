@@ -5,7 +5,7 @@
 import { inspect } from 'node:util'
 import type { Txn } from '../../../../lib/core/tree/txn.js'
 import type { StoreChange } from '../../../../lib/recipes/index.js'
-import { isLarge } from '../../../../lib/recipes/store/large-value.js'
+import { isLarge } from '../../../../lib/recipes/log/chunks.js'
 import { operationsOf } from '../queue-model/changes.js'
 import { numberOf } from './large-key.js'
 import { isRead } from './model.js'
