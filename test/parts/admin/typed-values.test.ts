@@ -19,3 +19,15 @@ test('the console shows the typed value of a key, a job, its progress and its re
   const { items } = await api('queue?path=/queues/q&state=completed')
   t.like(items[0], { data: SHOWN, progress: { data: SHOWN }, result: { data: SHOWN } })
 })
+
+test('the console shows a large value and a large job', async (t) => {
+  const { zk, api } = await scene(t)
+  const shared = await open({ session: zk })
+  const text = 'x'.repeat(1_100_000)
+  await shared.store('s').set('k', text)
+  t.true((await api('store?path=/stores/s&key=k')).value === text)
+  await shared.queue('q').put(text)
+  const { items } = await api('queue?path=/queues/q&state=waiting')
+  t.regex(items[0].data, /^"x{100}/)
+  t.regex(JSON.stringify((await api('overview')).stores), /"bytes":1100\d{3}\b/)
+})

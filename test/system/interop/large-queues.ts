@@ -2,7 +2,6 @@
 import type { ExecutionContext } from 'ava'
 import type { Client } from '../../../lib/client/index.js'
 import { Queue } from '../../../lib/recipes/index.js'
-import type { PutOnceOptions } from '../../../lib/recipes/index.js'
 import { collect } from '../../contracts/stage.js'
 import { eventually } from '../../support.js'
 
@@ -40,25 +39,14 @@ export async function checkLongQueue(
   t.deepEqual(states, [])
 }
 
-/** Puts the largest job that is accepted, and returns its length. */
-async function putLargest(queue: Queue<Client>, options: PutOnceOptions): Promise<number> {
-  for (let length = 2 ** 20; ; length -= 1) {
-    try {
-      await queue.put(Buffer.alloc(length), options)
-      return length
-    } catch (error) {
-      if ((error as { code?: string }).code !== 'DATA_TOO_LARGE') throw error
-    }
-  }
-}
-
 export async function checkLargeJobs(t: ExecutionContext, client: Client): Promise<void> {
   const queue = new Queue(client, '/large')
-  const length = await putLargest(queue, { id: 'largest', delay: 1 })
-  t.true(length > 2 ** 20 - 2000)
+  const length = 2 ** 23
+  await queue.put(Buffer.alloc(length), { id: 'largest', delay: 1 })
   const puts = await Promise.allSettled([
-    queue.put(Buffer.alloc(length - 100), { id: 'large' }),
-    queue.put(Buffer.alloc(2 ** 20), { id: 'too large' }),
+    // This one nearly fills a request.
+    queue.put(Buffer.alloc(1_010_000), { id: 'large' }),
+    queue.put(Buffer.alloc(length + 1), { id: 'too large' }),
     queue.put('', { id: 'small' }),
   ])
   t.like(puts, [
@@ -94,7 +82,7 @@ export async function checkLargeJobs(t: ExecutionContext, client: Client): Promi
   fails = false
   t.is(await queue.retryAll(), 2)
   await eventually('the queue is empty', hasDead(0), WAIT_MS)
-  t.is(await queue.result('largest'), 'x'.repeat(length * 0.9))
+  t.true((await queue.result('largest')) === 'x'.repeat(length * 0.9))
   t.is((await queue.get('largest'))?.data.length, length)
   ending.abort()
   t.is(await consuming.catch((error: unknown) => error), ending.signal.reason)

@@ -1,6 +1,6 @@
 /** The properties of all recipes by name. */
 import { queueBlameProperty } from '../queue-model/blame-property.js'
-import { queueProperty } from '../queue-model/property.js'
+import { queueLargeProperty, queueProperty } from '../queue-model/property.js'
 import { queueSchedulesProperty } from '../queue-model/schedule-property.js'
 import { storeModelProperty } from '../store-model/property.js'
 import { ANSWER_PROPERTIES } from './answers.js'
@@ -30,6 +30,7 @@ export const PROPERTIES: readonly Property[] = [
   functionsProperty,
   nextSession,
   queueProperty,
+  queueLargeProperty,
   queueBlameProperty,
   queueIdsProperty,
   evictionProperty,

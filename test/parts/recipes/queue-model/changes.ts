@@ -14,6 +14,7 @@ import { byPlace } from '../../../../lib/recipes/queue/table/job-order.js'
 import { JobTable } from '../../../../lib/recipes/queue/table/job-table.js'
 import type { Job } from '../../../../lib/recipes/queue/table/job.js'
 import { partsOf } from './history.js'
+import { nameIn } from './large-jobs.js'
 
 /** What a completed job has stored. */
 export interface Kept {
@@ -114,8 +115,7 @@ export class ChangeReader {
         /^(queue-batch|segment|owner)-(.*)/.exec(nameOf(operation.path)) ?? []
       const data = operation.kind === 'create' ? Buffer.from(operation.data ?? []) : undefined
       if (role === 'queue-batch' && data) stored = JSON.parse(String(data)) as typeof stored
-      if (role === 'segment' && data) this.#segments.set(name, data)
-      else if (role === 'segment') this.#segments.delete(name)
+      if (role === 'segment') this.#onSegment(name, data)
       if (role === 'owner' && data) this.#owners.add(name)
       else if (role === 'owner' && this.#owners.delete(name))
         changes.push({ kind: 'death', owner: name })
@@ -125,6 +125,14 @@ export class ChangeReader {
     this.zxid = zxid
     changes.push(...this.#apply(stored, time))
     return { zxid, session, changes, batch: { time, jobs: this.#jobs() } }
+  }
+
+  /** The chunks of a segment are created in their order. It is lost with any of them. */
+  #onSegment(znode: string, data: Buffer | undefined): void {
+    const [name = '', index = '0'] = znode.split('.')
+    const before = index === '0' ? [] : [this.#segments.get(name) ?? Buffer.of()]
+    if (data === undefined) this.#segments.delete(name)
+    else this.#segments.set(name, Buffer.concat([...before, data]))
   }
 
   /** A restore ends all sessions without a txn. */
@@ -146,7 +154,9 @@ export class ChangeReader {
       const result = results[at]!
       const bytes = WITH_BYTES.has(command[0]) ? Number(command[1]) : 0
       const payload =
-        bytes > 0 ? this.#segments.get(run)!.subarray(offset, offset + bytes) : undefined
+        bytes > 0
+          ? this.#segments.get(stored[0]?.[2]?.id ?? run)!.subarray(offset, offset + bytes)
+          : undefined
       offset += bytes
       if (command[0] !== 'take') changes.push(...changesOf(command, result, payload, names))
       else
@@ -164,7 +174,8 @@ export class ChangeReader {
 
   #valueOf({ value }: Job): string {
     const { segment, start, bytes } = value!
-    return this.#segments.get(segment.name)?.toString('latin1', start, start + bytes) ?? 'deleted'
+    const data = this.#segments.get(segment.name)
+    return data ? nameIn(data.subarray(start, start + bytes)) : 'deleted'
   }
 
   #jobs(): Jobs {
@@ -194,8 +205,8 @@ function changesOf(
   switch (command[0]) {
     case 'put':
     case 'replace':
-      if (typeof result === 'number') names.set(result, String(payload))
-      return [{ kind: 'put', data: String(payload), id: command[2] ?? undefined, result }]
+      if (typeof result === 'number') names.set(result, nameIn(payload))
+      return [{ kind: 'put', data: nameIn(payload), id: command[2] ?? undefined, result }]
     case 'putAll':
       return [{ kind: 'putAll', data: payload!.toString('latin1', 0, command[2][0]![1]), result }]
     case 'update':

@@ -4,6 +4,7 @@
  */
 import type { ListedItem } from '../../../../lib/recipes/index.js'
 import type { Commit } from './changes.js'
+import { nameIn } from './large-jobs.js'
 import type { AnyState, Completion, NewJob, Notice, PutOptions, Retention } from './model.js'
 
 /** The data of each put is unique, so it names the put and its item. */
@@ -60,7 +61,7 @@ export function putsOf(call: Call): Put[] {
 
 /** The value of a job is its data and, after an `update`, a tilde and the text of that. */
 export function partsOf(value: Buffer | string): { data: string; update: string | undefined } {
-  const [data = '', update] = String(value).split('~')
+  const [data = '', update] = nameIn(value).split('~')
   return { data, update }
 }
 

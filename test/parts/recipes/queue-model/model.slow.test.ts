@@ -4,7 +4,7 @@ import test from 'ava'
 import { IS_THOROUGH } from '../../../thorough.js'
 import { runProperty } from '../property/frame.js'
 import { queueBlameProperty } from './blame-property.js'
-import { queueProperty } from './property.js'
+import { queueLargeProperty, queueProperty } from './property.js'
 
 /**
  * The first has clients, faults and busy ids, and the second so many retries that a job could
@@ -23,6 +23,14 @@ for (const seed of SEEDS) {
       t.true(achieved > 0)
     },
   )
+}
+
+for (const seed of IS_THOROUGH ? SEEDS : [1, 70]) {
+  test.serial(`a queue with large jobs behaves like its model, with seed ${seed}`, async (t) => {
+    const { violation, achieved } = await runProperty(queueLargeProperty, seed)
+    t.is(violation, undefined)
+    t.true(achieved > 0)
+  })
 }
 
 // Seed 71 has two poison jobs with the same number and time, in different queues.

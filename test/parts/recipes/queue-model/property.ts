@@ -24,6 +24,7 @@ import { scenarioOf } from './scenario.js'
 import type { Scenario } from './scenario.js'
 import { Workload } from './workload.js'
 import type { Role } from './workload.js'
+import { limitRequests } from '../store-model/large-key.js'
 
 const EARLIEST_CLOCK = 1_700_000_000_000
 const DRAIN_MS_MAX = 60_000
@@ -40,6 +41,14 @@ export const queueProperty: Property<Coordinator> = {
     return { faultMs, steadyMs, replicas, resume, networkLatencyMs }
   },
   start: (trial) => new QueueSubject(trial, scenarioOf(trial.seed)),
+}
+
+/** The same runs, in which about every second value is stored in chunks. */
+export const queueLargeProperty: Property<Coordinator> = {
+  ...queueProperty,
+  name: 'queue-large',
+  start: (trial) =>
+    Object.assign(new QueueSubject(trial, scenarioOf(trial.seed)), { hasLargeJobs: true }),
 }
 
 /**
@@ -71,6 +80,7 @@ class QueueSubject implements Subject<Coordinator> {
   /** The replay checks the progress of jobs. */
   readonly isUnfair = true
   readonly counts = { 'loaded tables': 0 }
+  hasLargeJobs = false
   readonly #trial: Trial
   readonly #scenario: Scenario
   readonly #history: History
@@ -117,7 +127,10 @@ class QueueSubject implements Subject<Coordinator> {
   #open(user: User<Coordinator>): RecordedQueue {
     const caller = this.#callers.get(user.session) ?? this.#callers.size + 1
     this.#callers.set(user.session, caller)
-    return new RecordedQueue(user, caller, this.#history)
+    const queue = new RecordedQueue(user, caller, this.#history)
+    queue.isPadded = this.hasLargeJobs
+    if (this.hasLargeJobs) limitRequests(user.session)
+    return queue
   }
 
   async use(user: User<Coordinator>): Promise<void> {

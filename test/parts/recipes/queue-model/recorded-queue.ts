@@ -8,6 +8,7 @@ import type { User } from '../property/frame.js'
 import { partsOf } from './history.js'
 import type { Call, History, Listed, Request } from './history.js'
 import type { AnyState, NewJob, Outcome, PutOptions } from './model.js'
+import { padded } from './large-jobs.js'
 
 export const QUEUE = '/model/jobs'
 /** The reason of an abort by the test. */
@@ -19,6 +20,7 @@ export class RecordedQueue {
   readonly user: User<Coordinator>
   readonly caller: number
   readonly queue: Queue<Coordinator>
+  isPadded = false
   readonly #history: History
 
   constructor(user: User<Coordinator>, caller: number, history: History) {
@@ -37,7 +39,7 @@ export class RecordedQueue {
 
   put(data: string, options: PutOptions, timeout?: number): Promise<unknown> {
     const put = (): Promise<unknown> =>
-      this.queue.put(data, { ...realOptionsOf(options), timeout }).catch(asConflict)
+      this.queue.put(this.isPadded ? padded(data) : data, { ...realOptionsOf(options), timeout }).catch(asConflict)
     return this.#record({ name: 'put', data, options }, put)
   }
 
@@ -52,7 +54,7 @@ export class RecordedQueue {
 
   update(job: Job, update: string): Promise<unknown> {
     const value = `${partsOf(job.data).data}~${update}`
-    return this.#record({ name: 'update', update }, () => job.update(value))
+    return this.#record({ name: 'update', update }, () => job.update(this.isPadded ? padded(value) : value))
   }
 
   byId(name: 'cancel' | 'purge' | 'runNow', id: string): Promise<unknown> {
