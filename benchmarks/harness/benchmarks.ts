@@ -10,7 +10,7 @@ import type { LocalRead, Rates } from './report.js'
 
 /** The benchmarks of each folder. README.md says what they show. */
 const FOLDERS = {
-  open: ['calls', 'store-mix', 'queue', 'job-results', 'web-requests', 'names'],
+  open: ['calls', 'store-mix', 'queue', 'job-results', 'large-values', 'web-requests', 'names'],
   recipes: ['redis', 'recipes-beside-redis', 'large-store', 'recipes'],
   znodes: ['read-path', 'write-path', 'read-write-mix', 'many-processes', 'links', 'client'],
   process: ['host-cost', 'memory', 'full-state', 'sizing', 'restart', 'handover'],

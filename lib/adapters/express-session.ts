@@ -32,7 +32,7 @@ export interface SessionStoreOptions extends BackendOptions, ConsistencyOptions 
   readonly ttl?: number | undefined
 }
 
-/** The data of one HTTP session, as in `req.session`. It must be JSON, of up to 500,000 bytes. */
+/** The data of one HTTP session, as in `req.session`. It must be JSON, of up to 8 MiB. */
 interface Login {
   /** The settings of the session cookie. */
   readonly cookie?: {

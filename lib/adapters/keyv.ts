@@ -27,7 +27,7 @@ export interface KeyvStoreOptions extends BackendOptions, ConsistencyOptions {
 interface KeyvEntry {
   /** The key, of any length. */
   readonly key: string
-  /** The value: JSON or bytes, up to 500,000 bytes. */
+  /** The value: JSON or bytes, up to 8 MiB. */
   readonly value: unknown
   /** The time to live in ms. By default, the key never expires. */
   readonly ttl?: number | undefined
@@ -164,7 +164,7 @@ export class KeyvStore extends EventEmitter {
    *
    * @param key A string of any length. Beyond 1,024 characters with its namespace, it counts
    *   towards the size of the value.
-   * @param value JSON or bytes, up to 500,000 bytes.
+   * @param value JSON or bytes, up to 8 MiB.
    * @param ttl The time to live in ms. `undefined`, 0, `Infinity` and `NaN` mean no expiry, and a
    *   negative number deletes the key.
    * @throws TypeError (`BAD_ARGUMENTS` or `DATA_TOO_LARGE`) if the value is invalid.
