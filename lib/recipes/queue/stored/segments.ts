@@ -138,6 +138,8 @@ export class Segments {
     // A chunk's upload has a record until its batch is written, so the records are listed first.
     const inLog = found.some((match) => match[2]) ? await fetchChildren(session, path) : []
     const uploading = new Set(inLog.map((name) => parseUploadName(name)?.id))
+    // A drain may have ended meanwhile, and would report the read as cut off.
+    if (session.draining) return
     const used = await fetchUsed()
     const orphans = found.filter(([, id]) => !used.has(id!) && !uploading.has(id))
     await this.#delete(

@@ -39,7 +39,9 @@ export class RecordedQueue {
 
   put(data: string, options: PutOptions, timeout?: number): Promise<unknown> {
     const put = (): Promise<unknown> =>
-      this.queue.put(this.isPadded ? padded(data) : data, { ...realOptionsOf(options), timeout }).catch(asConflict)
+      this.queue
+        .put(this.isPadded ? padded(data) : data, { ...realOptionsOf(options), timeout })
+        .catch(asConflict)
     return this.#record({ name: 'put', data, options }, put)
   }
 
@@ -54,7 +56,9 @@ export class RecordedQueue {
 
   update(job: Job, update: string): Promise<unknown> {
     const value = `${partsOf(job.data).data}~${update}`
-    return this.#record({ name: 'update', update }, () => job.update(this.isPadded ? padded(value) : value))
+    return this.#record({ name: 'update', update }, () =>
+      job.update(this.isPadded ? padded(value) : value),
+    )
   }
 
   byId(name: 'cancel' | 'purge' | 'runNow', id: string): Promise<unknown> {

@@ -60,7 +60,12 @@ test('only the exact names of a key set are parsed and listed', (t) => {
     misses.push(`store${name}`, `${name}x`)
   }
   for (const name of misses) t.is(parseZnodeName(name), undefined, name)
-  t.deepEqual(listLogZnodes(keySetOf([...misses, 'limits-keys-1'])), { batches: [], others: [] })
+  t.deepEqual(listLogZnodes(keySetOf([...misses, 'limits-keys-1'])), {
+    batches: [],
+    others: [],
+    chunks: [],
+    uploads: [],
+  })
 })
 
 test('batches are ordered by number, and by creation once the numbers have run out', (t) => {

@@ -1,6 +1,7 @@
 // A value in chunks behaves like any other value of a store.
 import test from 'ava'
 import { KeyvStore } from '../../../../lib/adapters/keyv.js'
+import { open } from '../../../../lib/index.js'
 import { Store } from '../../../../lib/recipes/index.js'
 import { simulated } from '../../client/simulated.js'
 import { MIB, digestOf, largeZnodesIn, textOf } from '../log/large-support.js'
@@ -92,4 +93,11 @@ test.serial('the adapter for Keyv stores large values, also under long keys', as
     await keyv.set(key, value)
     t.is(digestOf(await keyv.get(key)), digestOf(value))
   }
+})
+
+test.serial('getOrLoad stores a large value for other processes', async (t) => {
+  const { client, other } = await simulated(t, { size: 1 })
+  const [near, far] = [await open({ session: other }), await open({ session: client })]
+  t.is(digestOf(await far.store('s').getOrLoad('k', () => ONE)), digestOf(ONE))
+  t.is(digestOf(await near.store('s').getOrLoad('k', () => TWO)), digestOf(ONE))
 })
