@@ -103,7 +103,7 @@ inBoth(
   'a result that cannot be stored does not repeat its job',
   async (t, { one, zk, world, errors }) => {
     const queue = one.queue<number>('q')
-    const results = [/a/, 'x'.repeat(2 ** 20), 'x'.repeat(20_000), 'x'.repeat(1000)]
+    const results = [/a/, 'x'.repeat(2 ** 23), 'x'.repeat(20_000), 'x'.repeat(1000)]
     const runs: number[] = []
     queue.work((n) => (runs.push(n), results[n]), KEEP)
     for (const n of results.keys()) {
