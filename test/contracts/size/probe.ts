@@ -9,8 +9,8 @@ import type { Kind } from '../stage.js'
 import type { Place, SizeRow } from './rows.js'
 
 /**
- * A call that accepts this many characters hashes or shortens them, because no request is that
- * large.
+ * A call that accepts this many characters hashes them, shortens them or stores them in chunks,
+ * because no request is that large.
  */
 const LENGTH_MAX = 1_200_000
 /** Most limits of names are below this, and a short text is much quicker to try. */
