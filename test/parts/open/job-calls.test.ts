@@ -253,6 +253,18 @@ test('a call marks its job again if its session has lost the mark', async (t) =>
   t.is(await result, 2)
 })
 
+test('a dead letter stays until a waiting call can have read it', async (t) => {
+  const { one, world } = await services(t, 'replicas', { size: 1 })
+  const queue = one.queue('q')
+  queue.work(fail, { attempts: 1, keepDead: { count: 0 } })
+  const id = await queue.add(1)
+  await t.throwsAsync(queue.result(id), { code: 'JOB_FAILED' })
+  await world.advance(900)
+  t.like(await queue.get(id), { state: 'dead' })
+  await world.advance(2000)
+  t.is(await queue.get(id), undefined)
+})
+
 test('a kept result does not expire because a call has waited for it', async (t) => {
   const { one, world } = await services(t, 'replicas', { size: 1 })
   const queue = one.queue('q')

@@ -12,7 +12,10 @@ import { DELAY_MS_MAX } from './delays.js'
 
 const COMPLETED_MAX = 100_000
 
-/** The retention of dead letters. A dead letter is deleted as soon as it exceeds either bound. */
+/**
+ * The retention of dead letters. A dead letter is deleted when it exceeds either bound, but stays
+ * for at least a second, so that a waiting `result` can read its error.
+ */
 export interface KeepDead {
   /**
    * The greatest number of dead letters to keep, from 0. The oldest are deleted first. By default

@@ -22,9 +22,8 @@ export async function keepTrimming(
 ): Promise<never> {
   for (;;) {
     await sleep(session, queue.copy.logBytes > 0 ? CHECK_MS : IDLE_CHECK_MS, signal)
-    const isDead = state === 'dead'
     const bounds = [stored(age), stored(count), null] as const
-    const trim: Trim = ['trim', state, TRIM_LIMIT, isDead ? 0 : COMPLETED_MS_MIN, ...bounds]
+    const trim: Trim = ['trim', state, TRIM_LIMIT, COMPLETED_MS_MIN, ...bounds]
     while (!signal.aborted && isDue(queue, trim)) {
       const what = 'remove old jobs'
       const removed = await queue.writes
