@@ -257,6 +257,7 @@ test('a dead letter stays until a waiting call can have read it', async (t) => {
   const { one, world } = await services(t, 'replicas', { size: 1 })
   const queue = one.queue('q')
   queue.work(fail, { attempts: 1, keepDead: { count: 0 } })
+  await world.advance(500)
   const id = await queue.add(1)
   await t.throwsAsync(queue.result(id), { code: 'JOB_FAILED' })
   await world.advance(900)
