@@ -90,7 +90,6 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
   #dropped = 0
   /** Resolves when the chunks of failed calls are deleted. The next upload may need their space. */
   #discarding: Promise<unknown> | undefined
-  #isClosing = false
 
   constructor(log: ReadableLog, copy: LogCopy<LogTable, Result>, hooks: BatchHooks) {
     this.log = log
@@ -187,7 +186,7 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
     const { session, path } = this.log
     const endJob = session.jobs.begin({
       name: `a write to ${path}`,
-      onClose: this.#onClose,
+      onClose: this.sendAll,
       isPipeline: true,
       isWrite: true,
     })
@@ -231,21 +230,14 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
     }
   }
 
-  /** Like any other write, a call that was made before `close` takes effect. */
-  readonly #onClose = (): void => {
-    this.#isClosing = true
-    this.sendAll()
-    this.#isClosing = false
-  }
-
   /**
-   * Sends the waiting calls now: on `close` all, and otherwise those before the first large one.
+   * Sends the waiting calls now, up to the first large one. Also runs when `close` no longer waits:
+   * like any other write, a call that was made before `close` takes effect.
    */
   readonly sendAll = (): void => {
     while (this.waiting.length > 0) {
       const calls = this.#takeCalls(true)
       if (calls.large !== undefined) return
-      if (this.writer.isPrepared) calls.writes[0]?.upload?.flush()
       const endReservation = this.reserve(calls.writes)
       const sending = this.#sendNext(calls).then(endReservation)
       this.#sentEarly = this.#sentEarly?.then(() => sending) ?? sending
@@ -322,7 +314,7 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
           (!(call instanceof Read) && startsBatch(call, writes, reads))
         if (count === COMMANDS_MAX || ((bytes > bytesMax || isApart) && count > 0)) break
         if (call instanceof Read) reads.push(call)
-        else if (call.upload === undefined || this.#isClosing) writes.push(call)
+        else if (call.upload === undefined) writes.push(call)
         else if (isEarly || !call.upload.isSent) return { writes, reads, large: call }
         else writes.push(call)
       }

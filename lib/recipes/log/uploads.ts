@@ -98,12 +98,6 @@ export class Upload {
     await Promise.all(attempt.sent)
   }
 
-  /** Sends the remaining chunks at once, because the session is about to close. */
-  flush(): void {
-    const attempt = this.#start()
-    while (!this.isSent) this.#sendStep(attempt)
-  }
-
   /**
    * Returns the operations for the multi of the batch.
    *
@@ -163,7 +157,6 @@ export class Upload {
   }
 
   #start(): Attempt {
-    if (this.#attempt !== undefined) return this.#attempt
     const { session, path } = this.#log
     const id = batchIdOf(session)
     const plan = planUpload(this.#log, id, this.#data, this.#chunkBytes)

@@ -83,7 +83,7 @@ for (const [recipe, slotOf] of Object.entries(SLOTS)) {
 
   inBoth('other requests do not wait for a large value', async (t, { other }, writer) => {
     const small = slotOf(writer, '/small')
-    await small.write('')
+    await Promise.all([small.write(''), slotOf(writer).write('')])
     const writing = slotOf(writer).write(textOf(7 * MIB))
     await small.write('small')
     await writer.create('/a')
@@ -150,6 +150,19 @@ for (const [recipe, slotOf] of Object.entries(SLOTS)) {
     await scene.world.advance(2000)
     t.deepEqual(largeZnodesIn(scene.other, PATH), [])
     t.is(await slot.read(), digestOf('old'))
+  })
+
+  check('a close that does not wait rejects the large call and those behind it', async (t) => {
+    const scene = await simulated(t, { size: 1 })
+    const slot = slotOf(scene.client)
+    await slotOf(scene.other).write('old')
+    const codes = Promise.all([TEXT, 'last'].map((text) => codeOf(slot.write(text))))
+    await inUpload(scene)
+    await scene.client.close({ timeout: 0 })
+    t.deepEqual(await codes, ['SESSION_CLOSED', 'SESSION_CLOSED'])
+    await scene.world.advance(15_000)
+    t.deepEqual(largeZnodesIn(scene.other, PATH), [])
+    t.is(await slotOf(scene.other).read(), digestOf('old'))
   })
 
   check('a compaction spares the chunks of a slow writer', async (t) => {
