@@ -1,7 +1,9 @@
 // `addAll`, `remove`, `update`, long backoffs, and results that are not kept.
 import test from 'ava'
+import { outcomeUnknown } from '../../../lib/app/api/refusal.js'
 import type { Job } from '../../../lib/index.js'
 import { open } from '../../../lib/index.js'
+import { OpenQueue } from '../../../lib/recipes/queue/stored/open-queue.js'
 import { fill, oneVoter } from '../recipes/queue/small-state.js'
 import { services, withVoters } from './support.js'
 
@@ -225,8 +227,17 @@ test('a late call does not get the result of an earlier job with its id', async 
   await t.throwsAsync(queue.result('a'), { code: 'NO_RESULT' })
 })
 
+inBoth(test, 'a call gets the result of a job that ends in its batch', async (t, { one }) => {
+  const queue = one.queue<number>('q')
+  const id = await queue.add(1)
+  const first = queue.result(id)
+  const second = new Promise((resolve) => queue.work(() => (resolve(queue.result(id)), 'done')))
+  t.deepEqual(await Promise.all([first, second]), ['done', 'done'])
+})
+
 for (const end of ['close', 'drain'] as const)
-  inBoth(test, `a result reaches an unseen call through a ${end}`, async (t, { one, two }) => {
+  test(`a result reaches an unseen call through a ${end}`, async (t) => {
+    const { one, two } = await services(t, 'replicas', { size: 1 })
     const id = await one.queue('q').add(1)
     const { opened, open: finish } = gate()
     await new Promise<void>((start) => two.queue('q').work(() => (start(), opened.then(() => 2))))
@@ -238,16 +249,19 @@ for (const end of ['close', 'drain'] as const)
       .catch(() => undefined)
     finish()
     for (let ticks = 0; ticks < 50; ticks++) await Promise.resolve()
-    await two[end]()
+    await (end === 'drain' ? two.drain() : two.close({ timeout: 0 }))
     t.is(await result, 2)
   })
 
-test('a call marks its job again if its session has lost the mark', async (t) => {
-  const { one, two, world, expire } = await services(t, 'clients', { size: 1 })
+test('a call marks its job again until a mark is stored', async (t) => {
+  const { one, two, world } = await services(t, 'replicas', { size: 1 })
   const id = await two.queue('q').add(1)
-  await one.queue('q').counts()
+  const { writes } = OpenQueue.of(one.zk, '/queues/q')
+  const send = writes.send.bind(writes)
+  writes.send = () => Promise.reject(outcomeUnknown('the session has expired'))
   const result = one.queue('q').result(id)
-  await expire(one)
+  await world.advance(100)
+  writes.send = send
   await world.advance(3000)
   two.queue('q').work(() => 2)
   t.is(await result, 2)

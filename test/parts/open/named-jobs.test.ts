@@ -86,6 +86,17 @@ test('a worker does not shorten the backoffs of other names', async (t) => {
   t.like(await all(queue.list('delayed')), [{ attempts: 1 }])
 })
 
+test('a job that gets another name while it is being taken keeps waiting', async (t) => {
+  const { one, world, errors } = await services(t, 'replicas', { size: 1 })
+  const queue = one.queue('q')
+  await queue.addAll(['first', 'second'].map((id) => ({ id, name: 'a', value: 0 })))
+  // The replacement is in the batch of the next take.
+  queue.work({ a: () => void queue.add(1, { id: 'second', name: 'b', replace: true }) })
+  await world.advance(500)
+  t.like(await queue.get('second'), { name: 'b', state: 'waiting', attempts: 0 })
+  t.deepEqual(errors, [])
+})
+
 test('a retry does not wait for a worker of its own process', async (t) => {
   const { one, world } = await services(t, 'replicas', { size: 1 })
   const queue = one.queue('q')
@@ -103,15 +114,15 @@ test('the jobs of another worker do not let repeats starve a first attempt', asy
   const { one, world } = await services(t, 'replicas', { size: 1 })
   const queue = one.queue<string>('q')
   let hasStarted = false
-  await queue.addAll(['fails', 'waits'].map((value) => ({ name: 'a', value })))
-  await queue.addAll(Array.from({ length: 1000 }, () => ({ name: 'b', value: '' })))
+  await queue.addAll(['fails', 'fails', 'waits'].map((value) => ({ name: 'a', value })))
+  await queue.addAll(Array.from({ length: 200 }, () => ({ name: 'b', value: '' })))
   const a = async (value: string): Promise<void> => {
     hasStarted ||= value === 'waits'
-    await world.advance(200)
+    await world.advance(400)
     throw new Error('no')
   }
   queue.work({ a }, { attempts: 1000, retryDelay: 0 })
-  queue.work({ b: () => world.advance(20) })
+  queue.work({ b: () => world.advance(40) })
   await world.advance(6000)
   t.true(hasStarted)
 })

@@ -62,6 +62,7 @@ export interface Commit {
 export interface Jobs {
   readonly unfinished: readonly Row[]
   readonly dead: readonly string[]
+  /** The data of each, and whether it is only awaited. */
   readonly completed: readonly string[]
 }
 
@@ -190,7 +191,8 @@ export class ChangeReader {
         const own = { ...partsOf(this.#valueOf(job)), name: job.options?.name, id, key, priority }
         return { ...own, createdAt, failures, deaths, delayMs, run, isAwaited: job.isAwaited }
       })
-    return { unfinished, dead: Array.from(dead, dataOf), completed: Array.from(completed, dataOf) }
+    const kept = Array.from(completed, (job) => `${dataOf(job)} ${job.isAwaited}`)
+    return { unfinished, dead: Array.from(dead, dataOf), completed: kept }
   }
 }
 

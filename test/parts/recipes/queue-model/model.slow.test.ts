@@ -9,9 +9,10 @@ import { queueLargeProperty, queueProperty } from './property.js'
 /**
  * The first has clients, faults and busy ids, and the second so many retries that a job could
  * starve. The third has results and progress. The fourth cancels the job of a crashed worker.
- * The fifth abandons a write, and the sixth has failing jobs with others behind their keys.
+ * The fifth abandons a write, and the sixth has failing jobs with others behind their keys. The
+ * seventh has names, bulk adds, updates, listeners and awaited results.
  */
-const SHORT_SEEDS = [1, 22, 70, 71, 789, 919]
+const SHORT_SEEDS = [1, 22, 70, 71, 789, 919, 45]
 const SEEDS = IS_THOROUGH ? Array.from({ length: 30 }, (_, at) => at + 1) : SHORT_SEEDS
 
 for (const seed of SEEDS) {

@@ -4,6 +4,7 @@ import { codeOf } from '../../../../lib/core/base/kind.js'
 import { Queue } from '../../../../lib/recipes/index.js'
 import type { CompletedItem, DeadLetter, ListedItem } from '../../../../lib/recipes/index.js'
 import type { Job } from '../../../../lib/open/job.js'
+import { OpenQueue } from '../../../../lib/recipes/queue/stored/open-queue.js'
 import type { User } from '../property/frame.js'
 import { partsOf } from './history.js'
 import type { Call, History, Listed, Request } from './history.js'
@@ -35,6 +36,12 @@ export class RecordedQueue {
   recordSession(): void {
     if (this.user.session.id !== 0)
       this.#history.callers.set(Number(this.user.session.id), this.caller)
+  }
+
+  /** The unfinished jobs that this session knows of. */
+  get length(): number {
+    const { jobs, dead, completed } = OpenQueue.of(this.user.session, QUEUE).copy.table
+    return jobs.size - dead.size - completed.size
   }
 
   put(data: string, options: PutOptions, timeout?: number): Promise<unknown> {

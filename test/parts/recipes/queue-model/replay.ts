@@ -451,7 +451,8 @@ function compareJobs({ unfinished, dead, completed }: Jobs, model: QueueModel): 
   compare('the unfinished jobs', unfinished, rows, (row) => Object.values(row).join())
   const dataOf = ({ data }: Item): string => data
   compare('the dead letters', dead, model.deadLetters.map(dataOf), String)
-  compare('the completed jobs', completed, model.completed.map(dataOf), String)
+  const kept = model.completed.map(({ data, isAwaited }) => `${data} ${isAwaited}`)
+  compare('the completed jobs', completed, kept, String)
 }
 
 function compare<T>(what: string, real: readonly T[], wanted: T[], textOf: (one: T) => string) {

@@ -116,7 +116,7 @@ function withExtras(scenario: Scenario, dice: Random): Scenario {
       workerNames: hasNames ? [['a'], ['b'], ['a', 'b'], ['b', 'c', 'a'], undefined] : [undefined],
       chances: {
         putAll: dice.pick([0.1, 0.3]),
-        maxLength: dice.pick([0.2, 0.7]),
+        maxLength: dice.pick([0.5, 0.9]),
         update: way === 'consume' ? dice.pick([0.2, 0.8]) : 0,
         purge: dice.pick([0, 0.1, 0.3]),
       },

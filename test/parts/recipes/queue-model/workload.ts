@@ -60,6 +60,7 @@ export class Workload {
       ...times(scenario.consumers, () => (queue) => this.#takeItems(queue)),
       (queue) => this.#operate(queue),
       ...times(scenario.outcomes ? 2 : 0, () => (queue) => this.#follow(queue)),
+      ...times(scenario.extras ? 1 : 0, () => (queue) => this.#produceInBulk(queue)),
       ...times(scenario.extras ? 2 : 0, () => (queue) => watch(queue, history, dice)),
     ]
   }
@@ -97,6 +98,13 @@ export class Workload {
       } else await this.#burst(queue, this.#someId(), isFailing)
       const restMs = this.#isAhead(queue, 1) ? 1500 : 0
       await queue.user.sleep(restMs + dice.integer(dice.pick([100, 2000])))
+    }
+  }
+
+  async #produceInBulk(queue: RecordedQueue): Promise<void> {
+    while (queue.user.goesOn()) {
+      await this.#putAll(queue, this.#someId(), false)
+      await queue.user.sleep(this.#dice.integer(1200))
     }
   }
 
@@ -197,7 +205,7 @@ export class Workload {
   #putAll(queue: RecordedQueue, id: string, isFailing: boolean): Promise<unknown> {
     const dice = this.#dice
     const maxLength = this.#adds('maxLength')
-      ? dice.range(1, Math.max(this.#backlog, 0) + 6)
+      ? Math.max(queue.length + dice.range(-1, 3), 1)
       : undefined
     const jobs = Array.from({ length: dice.range(1, 4) }, () => {
       const own = this.#chance('id') ? dice.pick([id, this.#someId()]) : undefined

@@ -60,6 +60,30 @@ test('an id is in use until its job ends', (t) => {
   ])
 })
 
+test('an update applies only to its own run', (t) => {
+  const { apply } = start()
+  apply(put('a'), take())
+  apply(['release', 1, '1', null], take())
+  t.deepEqual(apply(['update', 0, 1, '1'], ['update', 0, 1, '2']), [false, true])
+})
+
+test('a purge removes all jobs with its id', (t) => {
+  const { table, apply } = start()
+  apply(put('a'), take())
+  apply(['bury', 3, 1, '1'], put('a'), take())
+  apply(['bury', 3, 2, '2'], put('a'))
+  t.deepEqual(apply(['purge', 'a'], ['purge', 'a']), [true, false])
+  t.is(table.jobs.size, 0)
+})
+
+test('an awaited job is completed only with its result', (t) => {
+  const { table, apply } = start()
+  apply(put('a'), take())
+  t.deepEqual(apply(['await', 'a'], ['complete', 0, 1, '1', '1', null, true]), [1, 'awaited'])
+  t.deepEqual(apply(['complete', 0, 1, '1', '1', '{}', true]), [true])
+  t.is(table.awaited.size, 1)
+})
+
 test('a put beyond its bound is refused, and an empty table starts its numbers again', (t) => {
   const { apply } = start()
   const bounded = (id: string): Command => ['put', 5, id, null, 1, 0, null, 1]
