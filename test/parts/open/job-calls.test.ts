@@ -231,7 +231,10 @@ inBoth(test, 'a call gets the result of a job that ends in its batch', async (t,
   const queue = one.queue<number>('q')
   const id = await queue.add(1)
   const first = queue.result(id)
-  const second = new Promise((resolve) => queue.work(() => (resolve(queue.result(id)), 'done')))
+  const second = new Promise((resolve) => {
+    // A write behind the call keeps its batch open for the completion.
+    queue.work(() => (resolve(queue.result(id)), void queue.runNow(id), 'done'))
+  })
   t.deepEqual(await Promise.all([first, second]), ['done', 'done'])
 })
 
