@@ -28,7 +28,7 @@ export type {
   QueueEvent,
   QueueEvents,
 } from './open/queue-events.js'
-export type { NamedItem, NewJob, WorkOptions } from './open/queue-types.js'
+export type { Named, NamedItem, NewJob, WorkOptions } from './open/queue-types.js'
 export type { PutAllOptions } from './recipes/queue/stored/put-all-command.js'
 export type { SettingsOptions, SharedSettings } from './open/shared-settings.js'
 export { DELETE } from './app/api/update-result.js'

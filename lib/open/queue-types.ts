@@ -54,11 +54,15 @@ export interface CallsWithResults<T, Result, Input> extends ResultMethods<T | un
   off<Name extends keyof QueueEvents>(name: Name, listener: QueueEvents<Result>[Name]): this
 }
 
+/** The field that selects the types of a job in a {@link SharedQueueWithNames}. */
+export interface Named<Name> {
+  /** The name of the job. */
+  readonly name: Name
+}
+
 /** A listed job of a {@link SharedQueueWithNames}. Its `name` tells the type of its value. */
 export type NamedItem<Values, Results extends Record<keyof Values, unknown>, State> = {
-  [Name in keyof Values]: ItemIn<State, Values[Name] | undefined, Results[Name]> & {
-    readonly name: Name
-  }
+  [Name in keyof Values]: ItemIn<State, Values[Name] | undefined, Results[Name]> & Named<Name>
 }[keyof Values]
 
 /** The methods whose types `withNames` changes. */
@@ -66,17 +70,17 @@ export interface CallsWithNames<Values, Results extends Record<keyof Values, unk
   /** Like {@link SharedQueue.put}. The name decides the type of the value. */
   put<Name extends keyof Values & string>(
     value: Values[NoInfer<Name>],
-    options: Partial<PutOnceOptions> & { readonly name: Name },
+    options: Partial<PutOnceOptions> & Named<Name>,
   ): Promise<boolean>
   /** Like {@link SharedQueue.add}. The name decides the type of the value. */
   add<Name extends keyof Values & string>(
     value: Values[NoInfer<Name>],
-    options: Partial<PutOnceOptions> & { readonly name: Name },
+    options: Partial<PutOnceOptions> & Named<Name>,
   ): Promise<string>
   /** Like {@link SharedQueue.addAll}. Each name decides the type of its value. */
   addAll(
     jobs: readonly {
-      [Name in keyof Values]: NewJob<Values[Name]> & { readonly name: Name }
+      [Name in keyof Values]: NewJob<Values[Name]> & Named<Name>
     }[keyof Values][],
     options?: PutAllOptions,
   ): Promise<string[]>
@@ -85,7 +89,7 @@ export interface CallsWithNames<Values, Results extends Record<keyof Values, unk
     id: string,
     when: ScheduleTimes,
     value: Values[NoInfer<Name>],
-    options: QueueScheduleOptions & { readonly name: Name },
+    options: QueueScheduleOptions & Named<Name>,
   ): Promise<boolean>
   /** Like {@link SharedQueue.work}. Jobs with other names wait for other workers. */
   work(
@@ -108,6 +112,6 @@ export interface CallsWithNames<Values, Results extends Record<keyof Values, unk
     Name extends keyof Values & string = keyof Values & string,
   >(
     state: State,
-    options?: ListOptions & { readonly name?: Name | undefined },
+    options?: ListOptions & Partial<Named<Name | undefined>>,
   ): AsyncGenerator<NamedItem<Pick<Values, Name>, Results, State>, void, undefined>
 }
