@@ -5,7 +5,13 @@
  */
 import { withPeer } from '../adapters/peer.js'
 import type { Foreign } from '../adapters/peer.js'
-import { checkBoolean, checkDuration, checkFunction, checkOptions } from '../app/api/arguments.js'
+import {
+  badArguments,
+  checkBoolean,
+  checkDuration,
+  checkFunction,
+  checkOptions,
+} from '../app/api/arguments.js'
 import { drainTimeoutMs } from '../app/session/lifecycle/drain.js'
 import { TIMEOUT_MS_MAX } from '../app/session/lifecycle/session-chain.js'
 import { open } from '../open/open.js'
@@ -198,13 +204,20 @@ function lifecycleOf(
   // Nest destroys modules in the order of their distance from the root, and global modules last. It
   // has no option for that order, and jobs must finish before any other module closes what they
   // use. Nest starts modules in the opposite order, so jobs also begin after all other hooks.
-  for (const each of modules.values()) if (each.metatype === VivariumModule) each.distance = -1
+  const own = [...modules.values()].filter(({ metatype }) => metatype === VivariumModule)
+  for (const each of own) each.distance = -1
   const plan = {
     delayMs: options?.shutdownDelay ?? 0,
     timeoutMs: drainTimeoutMs({ timeout: options?.shutdownTimeout }),
     closesServer: options?.closeServer ?? true,
   }
-  return new Lifecycle(shared, host, plan, () =>
-    startAll(shared, decoratedIn(nest, modules.values())),
-  )
+  return new Lifecycle(shared, host, plan, () => {
+    const classes = [...decoratedIn(nest, modules.values())]
+    // Each module would start all workers and schedules.
+    if (own.length > 1 && classes[0] !== undefined)
+      throw badArguments(
+        `the decorators of ${classes[0].prototype.constructor.name} need one VivariumModule, but the application has ${own.length}`,
+      )
+    startAll(shared, classes)
+  })
 }

@@ -264,6 +264,16 @@ for (const [name, [providers, message]] of Object.entries(MISTAKES)) {
   })
 }
 
+test.serial('a second VivariumModule, which would start all work twice, is refused', async (t) => {
+  const dir = temporaryDirectory(t)
+  const feature = { module: class Feature {}, imports: [VivariumModule.forRoot({ dir })] }
+  const providers = [jobs([], { a: [Cron(EACH_SECOND)] })]
+  const { module } = await compile(t, { imports: [feature], providers }, dir)
+  for (const each of module.get<Shared>(VIVARIUM, { each: true })) t.teardown(() => each.close())
+  const message = /^the decorators of Jobs need one VivariumModule, but the application has 2$/
+  await t.throwsAsync(module.init(), { code: 'BAD_ARGUMENTS', message })
+})
+
 test("the arguments of Bull's decorators and a static method are refused", (t) => {
   const [bull, code]: [Foreign, string] = [{ name: 'x' }, 'BAD_ARGUMENTS']
   t.throws(() => jobs([Processor(bull)]), { code, message: /^Jobs: the queue's name/ })
