@@ -6,6 +6,7 @@ import { DELETE, open } from '../../../lib/index.js'
 import type { Session, SharedStore } from '../../../lib/index.js'
 import { isUnanswered } from '../../../lib/recipes/common/call-lifecycle.js'
 import { Store } from '../../../lib/recipes/index.js'
+import { NO_LIMIT } from '../../../lib/recipes/store/key-commands.js'
 import type { Ensemble } from '../../../lib/testing/index.js'
 import { inBoth, schema, services, withVoters } from './support.js'
 
@@ -355,6 +356,15 @@ inSmall(test, 'getOrLoad validates, and replaces an invalid value', async (t, { 
     { message: /no text/ },
   )
   t.deepEqual(await two.store('s').entries(), [['k', 'four']])
+})
+
+test('getOrLoad replaces a value that cannot be decoded, also without validate', async (t) => {
+  const { one, zk } = await services(t, 'replicas', { size: 1 })
+  const [value, keyLimit] = ['~[["Unknown"]]', NO_LIMIT]
+  const raw = new Store(zk, PATH).loadAccess()
+  await raw.send({ kind: 'set', key: 'k', value, ttlMs: 0, keyLimit, condition: 0 }, {})
+  t.is(await one.store('s').getOrLoad('k', () => 'loaded'), 'loaded')
+  t.is(await one.store('s').get('k'), 'loaded')
 })
 
 test('getOrLoad refuses bad arguments, also for a hit, and a value of a wrong type', async (t) => {
