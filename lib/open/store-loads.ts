@@ -251,7 +251,7 @@ class Flight<T> {
     this.#owner = owner
     this.#attend(endJob).catch((error: unknown) => {
       ignore(error, 'wait for a load', UNREADABLE)
-      this.#dismissOthers()
+      this.#giveUp(endJob)
     })
     let value: unknown
     try {
@@ -293,6 +293,11 @@ class Flight<T> {
         )
     }
     log.debug('%s: a load has taken %d ms, so another caller may load too', path, OVERDUE_MS)
+    this.#giveUp(endJob)
+  }
+
+  /** From now on only its own caller waits for the load, because nothing would notice a hang. */
+  #giveUp(endJob: () => void): void {
     this.#forget()
     this.#dismissOthers()
     endJob()

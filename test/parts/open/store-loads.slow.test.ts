@@ -12,6 +12,7 @@ import { inBoth, schema, services, withVoters } from './support.js'
 
 const inSmall = withVoters(1)
 const PATH = '/stores/s'
+const ADMIN_ONLY = 16
 const unexpected = (): never => {
   throw new Error('this function must not load')
 }
@@ -249,6 +250,17 @@ for (const name of ['one', 'two'] as const)
     t.is(await result, 'first')
     t.is(await store.get('k'), 'second')
   })
+
+test('a hung load blocks no later call after the store was unreadable', async (t) => {
+  const { world, one, zk } = await services(t, 'replicas', { size: 1 })
+  const store = one.store('s')
+  await begin(world, store)
+  const { acl } = await zk.getACL(PATH)
+  await zk.setACL(PATH, [{ ...acl[0]!, perms: ADMIN_ONLY }])
+  await world.advance(4000)
+  await zk.setACL(PATH, acl)
+  t.is(await store.getOrLoad('k', () => 'second', { timeout: 60_000 }), 'second')
+})
 
 inSmall(test, 'a load that was taken over is stored if it finishes first', async (t, scene) => {
   const { world, one, two } = scene
