@@ -418,7 +418,9 @@ inSmall(test, 'no read, count, event or export shows a running load', async (t, 
   for (const role of ['-batch-', '-keys-']) {
     const znodes = await znodesOf(zk)
     t.true(znodes.some(({ path, data }) => path.includes(role) && data.includes('"claim"')))
-    const exported = checkpointOf('store', znodes).map(({ data }) => JSON.parse(data) as object)
+    const exported = checkpointOf('store', znodes).parts.map(
+      ({ data }) => JSON.parse(data) as object,
+    )
     t.like(exported, [{ keys: 1, items: { length: 1 } }])
     t.deepEqual([await store.get('k'), await store.has('k')], [undefined, false])
     t.deepEqual(await store.entries(), [['other', 1]])
