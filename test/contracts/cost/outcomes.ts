@@ -2,6 +2,7 @@
 import { strict as assert } from 'node:assert'
 import type { Coordinator } from '../../../lib/index.js'
 import { Queue } from '../../../lib/recipes/index.js'
+import { Deferred } from '../../../lib/app/api/deferred.js'
 import { OpenQueue } from '../../../lib/recipes/queue/stored/open-queue.js'
 import { collect, finished } from '../stage.js'
 import type { Bench } from './scenario.js'
@@ -46,18 +47,21 @@ export async function results({
     assert.rejects(queue.result(middle, { timeout: 100 })),
   )
   const listener = (): void => undefined
-  await one('SharedQueue.{on,once,off}', () => {
-    queue.once('failed', listener).off('failed', listener).on('completed', listener)
-    return world.advance(100)
+  await one('SharedQueue.{on,once,off}', async () => {
+    queue.once('failed', listener).on('completed', listener)
+    await world.advance(100)
+    queue.off('failed', listener).off('completed', listener)
   })
-  await one('Job.update: in a worker for one name', async () => {
-    await queue.add(0, { name: 'rare' })
-    let named: { stop(): Promise<void> } | undefined
-    await new Promise(
-      (resolve) => (named = queue.work({ rare: (_, job) => job.update(1).then(resolve) })),
-    )
-    await named!.stop()
+  let named: { stop(): Promise<void> } | undefined
+  const updated = new Deferred<void>()
+  await all('SharedQueue.work: sorts the jobs by their names', () => {
+    named = queue.work({ rare: (_, job) => job.update(1).then(() => updated.resolve()) })
+    return world.advance(1000)
   })
+  await one('Job.update: in a worker for one name', () =>
+    Promise.all([queue.add(0, { name: 'rare' }), updated.promise]),
+  )
+  await finished(world, named!.stop())
   const worker = await all('SharedQueue.work: keeps each result', async () => {
     const keeping = work(2 * names.length)
     await Promise.all(waiting)
