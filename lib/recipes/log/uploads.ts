@@ -158,7 +158,8 @@ export class Upload {
 
   #start(): Attempt {
     const { session, path } = this.#log
-    const id = batchIdOf(session)
+    // An import keeps the ids of a store's chunks, and two ensembles can have the same session ids.
+    const id = batchIdOf(session) + Math.trunc(Math.abs(session.clock.wall())).toString(36)
     const plan = planUpload(this.#log, id, this.#data, this.#chunkBytes)
     const attempt: Attempt = (this.#attempt = { id, plan, sent: [] })
     if (this.#options.isInline === true) return attempt

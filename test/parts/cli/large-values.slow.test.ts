@@ -46,3 +46,15 @@ for (const way of ['import', 'restore']) {
     t.like(await copy.queue('all').get(ids[999]!), { value: 999 })
   })
 }
+
+test.serial('a new large value does not take the chunks of an imported one', async (t) => {
+  const dirs = [temporaryDirectory(t), temporaryDirectory(t)] as const
+  // The sessions of two new ensembles have the same ids.
+  await using source = await open({ dir: dirs[0], timeout: 60_000 })
+  await using copy = await open({ dir: dirs[1], timeout: 60_000 })
+  await source.store('s').set('imported', TEXT)
+  const { stdout } = await vivarium(['export', '/', '--dir', dirs[0]])
+  t.like(await vivarium(['import', '/', '--dir', dirs[1]], stdout), { code: 0 })
+  await copy.store('s').set('new', `new ${TEXT}`)
+  t.is(digestOf(await copy.store('s').get('imported')), digestOf(TEXT))
+})
