@@ -61,6 +61,8 @@ export async function compact(
   const { session } = log
   const lock = lockPath(log)
   if (!log.source.isPrepared) await log.source.prepare()
+  // This needs no lock, and may free the space for one.
+  if (copy.uploads.size > 0 && log.source.isExact) await deleteAbandoned(log, listLogZnodes(log))
   const sentAt = session.clock.wall()
   // The empty batch advances the table's time, and gives the checkpoint a position that no other
   // has.
@@ -74,10 +76,6 @@ export async function compact(
   copy.onOwnWrite(ctime, sentAt)
   try {
     await catchUp(log, copy)
-    if (copy.uploads.size > 0 && log.source.isExact) {
-      await deleteAbandoned(log, listLogZnodes(log))
-      await catchUp(log, copy)
-    }
     // The table and the list of znodes must be from the same point in time.
     if (!log.source.isExact) throw notReady(log.path)
     const snapshot = copy.read().snapshot()

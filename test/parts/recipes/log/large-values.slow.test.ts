@@ -140,6 +140,20 @@ for (const [recipe, slotOf] of Object.entries(SLOTS)) {
     t.is(await slotOf(other).read(), DIGEST)
   })
 
+  check('the chunks of a killed writer are deleted although they fill a quota', async (t) => {
+    const scene = await simulated(t, { size: 1 })
+    const { world, machine, client, other } = scene
+    await slotOf(other).write('small')
+    slotOf(client)
+      .write(TEXT)
+      .catch(() => undefined)
+    await inUpload(scene)
+    machine.kill()
+    await other.setQuota(PATH, { hardBytes: 100_000 })
+    await world.advance(15_000)
+    t.deepEqual(largeZnodesIn(other, PATH), [])
+  })
+
   check('a call that times out between two chunks has no effect', async (t) => {
     const scene = await simulated(t, { size: 1 })
     const slot = slotOf(scene.client)
