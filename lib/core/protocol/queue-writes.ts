@@ -19,8 +19,8 @@ export interface SegmentWrite {
 
 /**
  * Recognizes a multi that creates a batch and then its segment. A batch that adds jobs says so by a
- * check of the log between the two. A large segment is written ahead in chunks, and its batch only
- * checks the last one. A chunk with new values of jobs is followed by a check of the log too.
+ * check of the log between the two. A large segment is written ahead in chunks. One with new values
+ * of jobs is followed by a check of the log too, and one with a result by a check of the queue.
  */
 export function segmentWriteOf(operations: readonly Operation[]): SegmentWrite | undefined {
   // A client sets its receipt first.
@@ -29,13 +29,15 @@ export function segmentWriteOf(operations: readonly Operation[]): SegmentWrite |
   if (batch?.kind !== 'create' || next === undefined) return undefined
   const end = batch.path.lastIndexOf(BATCH)
   if (end < 0) {
-    const isChunk = next.kind === 'check' && batch.path.includes('/segment-')
-    const isOfJobs = isChunk && next.path === joinPath(parentOf(batch.path), 'log')
-    return isOfJobs ? { log: next.path, addsJobs: true } : undefined
+    if (next.kind !== 'check' || !nameOf(batch.path).startsWith('segment-')) return undefined
+    const queue = parentOf(batch.path)
+    const log = joinPath(queue, 'log')
+    const addsJobs = next.path === log
+    return addsJobs || next.path === queue ? { log, addsJobs } : undefined
   }
   const log = parentOf(batch.path)
   if (next.kind === 'check' && next.path === log) return { log, addsJobs: true }
-  const isSegment = next.kind !== 'delete' && next.path.startsWith('/segment-', end)
+  const isSegment = next.kind === 'create' && next.path.startsWith('/segment-', end)
   return isSegment && !isConversion(log, operations) ? { log, addsJobs: false } : undefined
 }
 

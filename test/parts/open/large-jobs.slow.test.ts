@@ -73,3 +73,16 @@ test.serial('a job whose large result does not fit is completed without it', asy
   await t.throwsAsync(queue.result('a'), { code: 'NO_RESULT', message: /QUOTA_EXCEEDED/ })
   t.deepEqual(largeZnodesIn(zk, '/queues/q'), [])
 })
+
+test.serial('large results take no more than the share of their queue', async (t) => {
+  const { zk, world } = await oneVoter(t, '/unused', 8 * MIB)
+  let peakBytes = 0
+  const onChange = (): void => void (peakBytes = Math.max(peakBytes, zk.access.stateBytes!))
+  await zk.addWatch('/', 'persistentRecursive', onChange)
+  const queue = (await open({ session: zk, onError: () => undefined })).queue('q')
+  await queue.addAll(Array.from({ length: 7 }, (_, at) => ({ id: String(at), value: at })))
+  queue.work(() => textOf(1.2 * MIB), { keepCompleted: { count: 100 } })
+  await world.advance(900)
+  t.like(await queue.counts(), { waiting: 0, running: 0 })
+  t.true(peakBytes > 4 * MIB && peakBytes < 6 * MIB)
+})

@@ -1,5 +1,5 @@
 /** Decides which writes of a queue need an upload (../../log/uploads.ts). */
-import { nameOf } from '../../../core/protocol/path.js'
+import { nameOf, parentOf } from '../../../core/protocol/path.js'
 import { QUOTA_RESERVE_NAME } from '../../../core/protocol/quota-reserve.js'
 import { op } from '../../../app/api/op.js'
 import type { Op } from '../../../app/api/op.js'
@@ -36,10 +36,12 @@ export function uploadOf(
   const inLog = command[0] === 'putAll' && 2 * json.length > freeBytes ? json : undefined
   // The check makes the leader apply the queue's share to each chunk
   // (core/protocol/queue-writes.ts).
-  const withEach = addsJob(call) ? [op.check(log.path)] : ops?.filter(asksForReserve)
+  const check = op.check(addsJob(call) ? log.path : parentOf(log.path))
+  const isConversion = command[0] === 'adopt'
+  const withEach = isConversion ? ops?.filter(asksForReserve) : [check]
   // A conversion needs no free space if the same multi deletes the old znodes. Only the request of
   // a replica is large enough for that.
-  const isInline = command[0] === 'adopt' && session.hasWholeTree
+  const isInline = isConversion && session.hasWholeTree
   return new Upload(log, { inLog, beside }, { withEach, isInline })
 }
 
