@@ -239,7 +239,10 @@ class Export {
           if (content !== undefined) children.push({ ...content.listing, content })
       }
       const read = new Set(children.map((child) => nameOf(child.path)))
-      if (listing.children.every((name) => read.has(name) || !isOfKeys(name)))
+      // The record of an upload is short-lived, and is not exported.
+      const isNeeded = (name: string): boolean =>
+        isOfKeys(name) && parseUploadName(name)?.role !== 'record'
+      if (listing.children.every((name) => read.has(name) || !isNeeded(name)))
         return { listing, children: this.#withCheckpoints(children) }
       this.ephemerals = ephemerals
     }

@@ -58,3 +58,21 @@ test.serial('a new large value does not take the chunks of an imported one', asy
   await copy.store('s').set('new', `new ${TEXT}`)
   t.is(digestOf(await copy.store('s').get('imported')), digestOf(TEXT))
 })
+
+test.serial('the export of a store needs no pause between uploads', async (t) => {
+  const dir = temporaryDirectory(t)
+  await using source = await open({ dir, timeout: 60_000 })
+  await source.store('s').set('k', TEXT)
+  // As with a steady writer, each listing has a record that is gone a moment later.
+  const recordOf = (at: number): string => `/stores/s/store-upload-a_${at}`
+  await source.zk.create(recordOf(0), '{"format":3}')
+  const exporting = vivarium(['export', '/stores', '--dir', dir])
+  const ended = new AbortController()
+  void exporting.then(() => ended.abort())
+  for (let at = 0; !ended.signal.aborted; at++) {
+    const next = source.zk.create(recordOf(at + 1), '{"format":3}')
+    // A compaction may have deleted it, because it has no lease.
+    await Promise.all([next, source.zk.delete(recordOf(at)).catch(() => false)])
+  }
+  t.like(await exporting, { code: 0 })
+})
