@@ -3,6 +3,7 @@ import { strict as assert } from 'node:assert'
 import type { Coordinator } from '../../../lib/index.js'
 import { Queue } from '../../../lib/recipes/index.js'
 import { Deferred } from '../../../lib/app/api/deferred.js'
+import { compact } from '../../../lib/recipes/log/compaction.js'
 import { OpenQueue } from '../../../lib/recipes/queue/stored/open-queue.js'
 import { collect, finished } from '../stage.js'
 import type { Bench } from './scenario.js'
@@ -91,6 +92,9 @@ export async function results({
     await world.until(() => keptCount() === half)
     return trimming
   })
+  // A periodic compaction would count against the next call.
+  const { log, copy } = OpenQueue.of(other, queue.path)
+  await finished(world, compact(log, copy, undefined))
   await world.advance(HEARTBEAT_MS)
   await one('SharedQueue.work: a job beyond the retention', async () => {
     await runJob('beyond')

@@ -403,7 +403,8 @@ export class Dispatcher implements Holder, QueueListener {
     const held = new Set(
       Array.from(this.#attempts.keys(), ({ job, run }) => `${job.number} ${run.id}`),
     )
-    for (const { number, run } of table.running) {
+    // A second release of the same run would delay the next take by a round trip.
+    for (const { number, run } of this.#returning.size > 0 ? [] : table.running) {
       const isStray = run!.owner === this.#owner && !held.has(`${number} ${run!.id}`)
       if (isStray && run!.id !== this.#write?.batchId) this.#release(number, run!.id)
     }

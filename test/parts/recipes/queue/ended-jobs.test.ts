@@ -116,8 +116,8 @@ test('retention deletes the oldest jobs by count and by age, and ends with its w
   }
   t.is(
     await keptAfter(1200, 'a', 'b', 'c', 'a!', 'b!', 'c!'),
-    'a b c b! c!',
-    'a result stays for a second',
+    'a b c a! b! c!',
+    'a result and a dead letter stay for a second',
   )
   t.is(await keptAfter(1000, 'd', 'd!'), 'c d c! d!')
   t.is(await keptAfter(2000), 'd d!')
