@@ -8,7 +8,17 @@ import { OpenQueue } from '../../../../lib/recipes/queue/stored/open-queue.js'
 import { finished } from '../../../contracts/stage.js'
 import { simulated } from '../../client/simulated.js'
 import { codeOf, scene, stepClock } from '../support.js'
-import { HOUR_MS, NONE, PATH, fail, ignore, leftoversIn, putMany, queueOf, work } from './support.js'
+import {
+  HOUR_MS,
+  NONE,
+  PATH,
+  fail,
+  ignore,
+  leftoversIn,
+  putMany,
+  queueOf,
+  work,
+} from './support.js'
 
 /** @returns The function that ends the consumer. */
 function consume(session: Coordinator, job: Consumer<Coordinator>, options: ConsumeOptions) {
