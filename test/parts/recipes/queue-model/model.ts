@@ -1,4 +1,3 @@
-// oxlint-disable max-lines -- one state machine
 /**
  * The reference model of a queue: what each call of docs/reference/recipes/queue.md and
  * job-results.md does, in one process and with plain arrays. Each method is one atomic step. Times

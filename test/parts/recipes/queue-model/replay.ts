@@ -1,4 +1,3 @@
-// oxlint-disable max-lines -- one step for each command
 /**
  * Replays the history of a run in the model, and throws at the first difference.
  *

@@ -1,4 +1,3 @@
-// oxlint-disable max-lines -- the roles share the dice and the counts of one run
 /**
  * The program that uses the queue: producers, editors that replace one id all the time, consumers,
  * and an operator. Each is a *role*, which one session after the other takes over. So the load does
