@@ -34,7 +34,8 @@ export async function checkLongQueue(
   t.is((await queue.list('delayed').next()).value?.id, 'later')
   t.true((await queue.take()).equals(value))
   t.deepEqual([await queue.clear('delayed'), await queue.clear('waiting')], [1, count - 1])
-  const isEmpty = async (): Promise<boolean> => (await client.getAllChildrenNumber('/long')) <= 1
+  // One checkpoint may keep the producer's last results, for four of its long session timeouts.
+  const isEmpty = async (): Promise<boolean> => (await client.getAllChildrenNumber('/long')) <= 2
   await eventually('the znodes are gone', isEmpty, WAIT_MS)
   t.deepEqual(states, [])
 }

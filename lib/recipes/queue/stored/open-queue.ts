@@ -290,6 +290,8 @@ export class OpenQueue {
   readonly #onTimer = (): void => {
     const { session, copy } = this
     this.#timer = session.clock.setTimer(CHECK_MS, this.#onTimer)
+    // Its promise keeps the caller's async context in memory.
+    if (this.lastPut?.isOpen === false) this.lastPut = undefined
     if (this.#isUsed) this.log.source.seekExact()
     if (this.segments.hasUnused) void this.segments.deleteUnused()
     if (copy.table.completed.size > 0 && !session.draining) void this.#space.evict()
