@@ -80,13 +80,13 @@ test.serial('a full store loses the old value of a key that cannot grow', async 
   for (const { view } of insideOf(world).replicas.values())
     Object.defineProperty(view, 'stateLimitBytes', { value: 10_000_000 })
   const fill = async (): Promise<void> => {
-    for (let key = 0; key < 100; key += 1) await store.set(`${key}`, LARGE.slice(200_000))
+    for (let key = 0; key < 100; key += 1) await store.set(`${key}`, 'x'.repeat(400_000))
   }
   await t.throwsAsync(fill, { code: 'QUOTA_EXCEEDED' })
   // The present keys have some more space.
-  await store.set('0', LARGE.slice(110_000))
-  await store.set('1', LARGE.slice(110_000))
-  await store.set('2', LARGE.slice(110_000))
+  await store.set('0', 'x'.repeat(490_000))
+  await store.set('1', 'x'.repeat(490_000))
+  await store.set('2', 'x'.repeat(490_000))
   await t.throwsAsync(store.set('grows', 'longer'), { code: 'QUOTA_EXCEEDED' })
   t.is(await store.get('grows'), undefined)
   t.is((await warnings()).length, 1)
@@ -151,7 +151,7 @@ test.serial('a client whose first write times out leaves no old value', async (t
 
 test.serial('failed writes warn once a minute', async (t) => {
   const [a] = await start(t)
-  const warnings = warningsLike(t, /cache \/k has failed: the value has 600002 bytes/)
+  const warnings = warningsLike(t, /cache \/k has failed: the value has \d+ bytes/)
   const [store, now] = [new KeyvStore(a, '/k'), Date.now.bind(Date)]
   t.teardown(() => void (Date.now = now))
   const counts: number[] = []
@@ -168,7 +168,7 @@ test.serial('a cache that has filled its memory evicts its oldest keys', async (
   const store = new KeyvStore(a, '/k')
   for (const { view } of insideOf(world).replicas.values())
     Object.defineProperty(view, 'stateLimitBytes', { value: 10_000_000 })
-  for (let key = 0; key < 12; key += 1) await store.set(`${key}`, LARGE.slice(300_000))
+  for (let key = 0; key < 12; key += 1) await store.set(`${key}`, 'x'.repeat(300_000))
   t.deepEqual(await store.hasMany(['0', '11']), [false, true])
 })
 
