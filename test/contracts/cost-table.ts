@@ -72,6 +72,7 @@ const OTHERS = 1000
 const FEWER_OTHERS = new Map<Scenario, number>([
   [outcomes.results, 400],
   ...[
+    outcomes.namesAndEvents,
     schedules.schedules,
     znodes.znodes,
     znodes.copies,

@@ -3,7 +3,7 @@ import { strict as assert } from 'node:assert'
 import type { Coordinator } from '../../../lib/index.js'
 import { Queue } from '../../../lib/recipes/index.js'
 import { Deferred } from '../../../lib/app/api/deferred.js'
-import { compact } from '../../../lib/recipes/log/compaction.js'
+import { lockPath } from '../../../lib/recipes/log/log-znodes.js'
 import { OpenQueue } from '../../../lib/recipes/queue/stored/open-queue.js'
 import { collect, finished } from '../stage.js'
 import type { Bench } from './scenario.js'
@@ -47,22 +47,6 @@ export async function results({
   await one('SharedQueue.result: times out beside waiting calls', () =>
     assert.rejects(queue.result(middle, { timeout: 100 })),
   )
-  const listener = (): void => undefined
-  await one('SharedQueue.{on,once,off}', async () => {
-    queue.once('failed', listener).on('completed', listener)
-    await world.advance(100)
-    queue.off('failed', listener).off('completed', listener)
-  })
-  let named: { stop(): Promise<void> } | undefined
-  const updated = new Deferred<void>()
-  await all('SharedQueue.work: sorts the jobs by their names', () => {
-    named = queue.work({ rare: (_, job) => job.update(1).then(() => updated.resolve()) })
-    return world.advance(1000)
-  })
-  await one('Job.update: in a worker for one name', () =>
-    Promise.all([queue.add(0, { name: 'rare' }), updated.promise]),
-  )
-  await finished(world, named!.stop())
   const worker = await all('SharedQueue.work: keeps each result', async () => {
     const keeping = work(2 * names.length)
     await Promise.all(waiting)
@@ -92,13 +76,43 @@ export async function results({
     await world.until(() => keptCount() === half)
     return trimming
   })
-  // A periodic compaction would count against the next call.
-  const { log, copy } = OpenQueue.of(other, queue.path)
-  await finished(world, compact(log, copy, undefined))
   await world.advance(HEARTBEAT_MS)
   await one('SharedQueue.work: a job beyond the retention', async () => {
     await runJob('beyond')
     await world.until(() => keptCount() === half)
   })
   await all('SharedQueue.clear: completed', () => queue.clear('completed'))
+}
+
+/** The others are waiting jobs without a name. */
+export async function namesAndEvents({
+  world,
+  shared,
+  other,
+  fill,
+  one,
+  all,
+}: Bench): Promise<void> {
+  const queue = shared.queue<number>('jobs')
+  const remote = new Queue<Coordinator>(other, queue.path)
+  await fill((id) => remote.put('0', { id }))
+  // A periodic compaction would count against whichever call runs then.
+  await other.create(lockPath(OpenQueue.of(other, queue.path).log), '', { ephemeral: true })
+  await finished(world, queue.counts())
+  const listener = (): void => undefined
+  await one('SharedQueue.{on,once,off}', async () => {
+    queue.once('failed', listener).on('completed', listener)
+    await world.advance(100)
+    queue.off('failed', listener).off('completed', listener)
+  })
+  let named: { stop(): Promise<void> } | undefined
+  const updated = new Deferred<void>()
+  await all('SharedQueue.work: sorts the jobs by their names', () => {
+    named = queue.work({ rare: (_, job) => job.update(1).then(() => updated.resolve()) })
+    return world.advance(1000)
+  })
+  await one('Job.update: in a worker for one name', () =>
+    Promise.all([queue.add(0, { name: 'rare' }), updated.promise]),
+  )
+  await finished(world, named!.stop())
 }
