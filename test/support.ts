@@ -24,7 +24,7 @@ export type Scope = Pick<ExecutionContext, 'teardown'>
  */
 export function temporaryDirectory(scope: Scope, parent: string = tmpdir()): string {
   const directory = mkdtempSync(join(realpathSync.native(parent), 'vivarium-system-'))
-  scope.teardown(() => rmSync(directory, { recursive: true, force: true }))
+  scope.teardown(() => rmSync(directory, { recursive: true, force: true, maxRetries: 5 }))
   return directory
 }
 

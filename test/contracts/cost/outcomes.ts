@@ -3,7 +3,6 @@ import { strict as assert } from 'node:assert'
 import type { Coordinator } from '../../../lib/index.js'
 import { Queue } from '../../../lib/recipes/index.js'
 import { Deferred } from '../../../lib/app/api/deferred.js'
-import { lockPath } from '../../../lib/recipes/log/log-znodes.js'
 import { OpenQueue } from '../../../lib/recipes/queue/stored/open-queue.js'
 import { collect, finished } from '../stage.js'
 import type { Bench } from './scenario.js'
@@ -96,9 +95,9 @@ export async function namesAndEvents({
   const queue = shared.queue<number>('jobs')
   const remote = new Queue<Coordinator>(other, queue.path)
   await fill((id) => remote.put('0', { id }))
-  // A periodic compaction would count against whichever call runs then.
-  await other.create(lockPath(OpenQueue.of(other, queue.path).log), '', { ephemeral: true })
   await finished(world, queue.counts())
+  // The first periodic compaction would count against whichever call runs then.
+  await world.advance(HEARTBEAT_MS)
   const listener = (): void => undefined
   await one('SharedQueue.{on,once,off}', async () => {
     queue.once('failed', listener).on('completed', listener)
