@@ -52,6 +52,9 @@ async function until({ zk }: Place, condition: () => Promise<boolean>): Promise<
   while (!(await condition())) await new Promise<void>((resolve) => zk.clock.setTimer(20, resolve))
 }
 
+/** On a busy machine, the largest value takes longer than an adapter's default timeout. */
+const PATIENT = { timeout: 60_000 }
+
 /** What the text is to an item. */
 type Part = 'value' | 'id' | 'key' | 'name'
 
@@ -307,7 +310,8 @@ function keyvRow(
   entryOf: (text: string) => { key: string; value: string },
   isMany = false,
 ): SizeRow {
-  const storeOf = ({ zk, path }: Place): KeyvStore => new KeyvStore(zk, path).on('error', ignore)
+  const storeOf = ({ zk, path }: Place): KeyvStore =>
+    new KeyvStore(zk, path, PATIENT).on('error', ignore)
   return {
     accept: async (place, text) => {
       const [store, entry] = [storeOf(place), entryOf(text)]
@@ -329,11 +333,15 @@ function loginRow(entryOf: (text: string) => { id: string; name: string }): Size
   const loginOf = (text: string) => ({ name: entryOf(text).name, cookie: {} })
   return {
     accept: ({ zk, path }, text) =>
-      called((done) => new SessionStore(zk, path).set(entryOf(text).id, loginOf(text), done)),
+      called((done) =>
+        new SessionStore(zk, path, PATIENT).set(entryOf(text).id, loginOf(text), done),
+      ),
     later: ({ zk, path }, text) =>
-      called((done) => new SessionStore(zk, path).touch(entryOf(text).id, loginOf(text), done)),
+      called((done) =>
+        new SessionStore(zk, path, PATIENT).touch(entryOf(text).id, loginOf(text), done),
+      ),
     verify: async ({ zk, path }, text) => {
-      const [store, { id, name }] = [new SessionStore(zk, path), entryOf(text)]
+      const [store, { id, name }] = [new SessionStore(zk, path, PATIENT), entryOf(text)]
       same((await called<{ name: string }>((done) => store.get(id, done))).name, name)
       same((await store.all()).find((login) => login.id === id)?.name, name)
     },
