@@ -5,9 +5,9 @@ import type { ExecutionContext } from 'ava'
 import { Console } from '../../../lib/admin/console/console.js'
 import { Directory } from '../../../lib/admin/directory.js'
 import type { Session } from '../../../lib/index.js'
-import { performance } from '../../../lib/shell/time/real-time.js'
 import type { Ensemble } from '../../../lib/testing/index.js'
 import { world } from '../testing/support.js'
+import { inOneSlice } from './one-slice.js'
 
 // oxlint-disable-next-line typescript/no-explicit-any -- the tests compare the parsed answers
 export type Report = any
@@ -17,25 +17,6 @@ export interface Scene {
   readonly zk: Session
   /** Takes `METHOD route` or a route to read. Returns the report, or the refusal as a text. */
   readonly api: (line: string, body?: string) => Promise<Report>
-}
-
-const realNow = performance.now.bind(performance)
-let reading = 0
-
-/**
- * A report yields to the event loop after a few real milliseconds, and virtual time would pass
- * then. So the real clock stands still meanwhile.
- */
-async function inOneSlice<T>(read: () => T | Promise<T>): Promise<T> {
-  const startedAt = performance.now()
-  performance.now = () => startedAt
-  reading += 1
-  try {
-    return await read()
-  } finally {
-    reading -= 1
-    if (reading === 0) performance.now = realNow
-  }
 }
 
 export async function scene(t: ExecutionContext): Promise<Scene> {

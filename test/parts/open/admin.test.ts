@@ -5,6 +5,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { admin } from '../../../lib/admin/index.js'
 import type { Shared } from '../../../lib/index.js'
 import { start } from '../../../lib/open/start.js'
+import { inOneSlice } from '../admin/one-slice.js'
 import { inBoth } from './support.js'
 
 type Get = (url: string, token?: string) => Promise<[status: number, body: string]>
@@ -13,7 +14,7 @@ type Get = (url: string, token?: string) => Promise<[status: number, body: strin
 function getterOf(t: ExecutionContext, shared: Shared): Get {
   const handler = admin(shared)
   t.teardown(() => handler.close())
-  return (url, token) =>
+  const get: Get = (url, token) =>
     new Promise((resolve) => {
       let status = 0
       const headers = { authorization: token && `Bearer ${token}` }
@@ -24,6 +25,7 @@ function getterOf(t: ExecutionContext, shared: Shared): Get {
       const request = { method: 'GET', url, headers, socket: {} }
       handler(request as IncomingMessage, response as unknown as ServerResponse)
     })
+  return (url, token) => inOneSlice(() => get(url, token))
 }
 
 inBoth(

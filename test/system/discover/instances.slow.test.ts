@@ -255,7 +255,7 @@ test('a job of a draining worker can write after the main slot of the only insta
   const service = new Service(t)
   const options = { ...(await service.options('a', ALONE)), discover: service.listed }
   const main = await Remote.join(t, options)
-  const worker = await service.join(options)
+  const worker = await service.join({ ...options, sessionTimeout: 60_000 })
   let drained: Promise<boolean> | undefined
   await new Lock(worker, '/lock').with(async () => {
     drained = worker.drain({ timeout: 60_000 })

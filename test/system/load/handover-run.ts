@@ -19,6 +19,8 @@ export interface HandoverOptions {
   /** The number of kills during handovers. */
   readonly kills: number
   readonly seed: number
+  /** The `timeout` of the workers' calls. Default: that of `open`. */
+  readonly timeoutMs?: number
 }
 
 export interface HandoverReport {
@@ -46,13 +48,13 @@ async function optionsOf(form: HandoverOptions['form'], dir: string) {
 
 export async function handovers(
   scope: Scope,
-  { form, kills, seed }: HandoverOptions,
+  { form, kills, seed, timeoutMs }: HandoverOptions,
 ): Promise<HandoverReport> {
   const random = new Random(seed)
   const folder = temporaryDirectory(scope)
   const journal = join(folder, 'journal')
   writeFileSync(journal, '')
-  const options = await optionsOf(form, join(folder, 'data'))
+  const options = { ...(await optionsOf(form, join(folder, 'data'))), timeout: timeoutMs }
   const workers = new Set<Child>()
   let started = 0
 
