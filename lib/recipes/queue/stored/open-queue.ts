@@ -29,7 +29,7 @@ import { ReplicaSource } from '../../log/replica-source.js'
 import { dropReplies } from '../../log/replies.js'
 import { ConversionGate } from '../migration/conversion-gate.js'
 import type { JobTable } from '../table/job-table.js'
-import type { Job } from '../table/job.js'
+import type { Job, Taken } from '../table/job.js'
 import { JobCopy } from './job-copy.js'
 import { JobWrites } from './job-writes.js'
 import { failureNote } from './notes.js'
@@ -183,7 +183,10 @@ export class OpenQueue {
    * @throws ZooKeeperError `BAD_DATA` if a segment was deleted by hand. With notes, the job's note
    *   says that instead, so that an operator can list and remove it.
    */
-  async fetchContents(jobs: readonly Job[], withNotes: boolean): Promise<(Contents | undefined)[]> {
+  async fetchContents(
+    jobs: readonly Taken[],
+    withNotes: boolean,
+  ): Promise<(Contents | undefined)[]> {
     const values = jobs.map(({ value }) => value)
     const versions = jobs.map(({ version }) => version)
     const notes = withNotes ? jobs.map(({ note }) => note) : []

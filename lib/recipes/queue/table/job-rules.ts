@@ -8,7 +8,7 @@ import type { BackOff, Complete, Fail, Put, PutAll, Replace, Result } from './co
 import type { Take, Target, Trim } from './commands.js'
 import { JobRecords } from './job-records.js'
 import { Job, Slice } from './job.js'
-import type { Crash, Run, Segment } from './job.js'
+import type { Crash, Run, Segment, Taken } from './job.js'
 
 export class JobRules extends JobRecords {
   /** Grows when a run is ended or cancelled by somebody else than its owner. It is not stored. */
@@ -18,6 +18,13 @@ export class JobRules extends JobRecords {
   protected wall = 0
   protected batchSegment: Segment | undefined
   protected segmentOffset = 0
+  /** Each job as it was before the first replacement during its run. It is not stored. */
+  readonly #taken = new WeakMap<Job, Taken>()
+
+  /** Returns a running job as it was taken; `undefined` if a reload has skipped that state. */
+  asTaken(job: Job): Taken | undefined {
+    return job.run?.isReplaced ? this.#taken.get(job) : job
+  }
 
   /** Returns the next bytes of the batch's segment. */
   protected nextSlice(bytes: number): Slice | undefined {
@@ -93,6 +100,7 @@ export class JobRules extends JobRecords {
       return this.put(['put', bytes, id, key, priority, delayMs ?? 0, options!, maxLength!], value)
     if ((key !== null && key !== job.key) || (mustMatchPriority && priority !== job.priority))
       return 'conflict'
+    if (job.run !== undefined && job.run.isReplaced !== true) this.#taken.set(job, takenOf(job))
     this.beforeChange(job)
     this.setSlice(job, 'value', value)
     this.setSlice(job, 'note', undefined)
@@ -363,6 +371,10 @@ export class JobRules extends JobRecords {
     }
     return false
   }
+}
+
+function takenOf({ number, version, value, note, options, failures, crashes }: Job): Taken {
+  return { number, version, value, note, options, failures, crashes }
 }
 
 /** True if the command removes that job, which must be the oldest in its state. */

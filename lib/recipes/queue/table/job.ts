@@ -66,6 +66,11 @@ export interface Run {
   readonly progress?: string
 }
 
+/** What a run gets of its job. A replacement changes all of it but the number. */
+export type Taken = Readonly<
+  Pick<Job, 'number' | 'version' | 'value' | 'note' | 'options' | 'failures' | 'crashes'>
+>
+
 /** A job's last crash. */
 export interface Crash {
   /** That of the interrupted run. */

@@ -16,7 +16,7 @@ import { logJob } from '../stored/debug-log.js'
 import type { JobWrite } from '../stored/job-writes.js'
 import type { OpenQueue } from '../stored/open-queue.js'
 import type { Command } from '../table/commands.js'
-import type { Job, JobOptions, Run } from '../table/job.js'
+import type { Job, JobOptions, Run, Taken } from '../table/job.js'
 import { Suspects } from './suspects.js'
 
 /** The pause after each write of the progress. */
@@ -82,13 +82,13 @@ export class Attempt {
   #keepTimer: TimerHandle
   #progressTimer: TimerHandle
 
-  constructor(holder: Holder, job: Job, token: number, value: Buffer) {
+  constructor(holder: Holder, job: Job, taken: Taken, token: number, value: Buffer) {
     this.holder = holder
     this.job = job
     this.run = job.run!
-    this.version = job.version
-    this.failures = job.failures
-    this.options = job.options
+    this.version = taken.version
+    this.failures = taken.failures
+    this.options = taken.options
     this.token = token
     this.value = value
   }

@@ -24,7 +24,7 @@ import type { OpenQueue, QueueListener } from '../stored/open-queue.js'
 import type { Command } from '../table/commands.js'
 import type { Names } from '../table/job-order.js'
 import type { JobTable } from '../table/job-table.js'
-import type { Job } from '../table/job.js'
+import type { Job, Taken } from '../table/job.js'
 import { Attempt, bytesOf } from './attempt.js'
 import type { Holder } from './attempt.js'
 import { Contention } from './contention.js'
@@ -301,8 +301,9 @@ export class Dispatcher implements Holder, QueueListener {
     for (const { priority, number } of taken)
       if (priority > firstPriority) this.#release(number, runId)
     this.#yields = jobs.length < taken.length ? this.#yields + 1 : 0
-    const cached = jobs.map(({ value }) => value && queue.segments.peek(value))
-    const values = cached.includes(undefined) ? await this.#fetchValues(jobs, runId) : cached
+    const sources = jobs.map((job) => queue.copy.table.asTaken(job) ?? job)
+    const cached = sources.map(({ value }) => value && queue.segments.peek(value))
+    const values = cached.includes(undefined) ? await this.#fetchValues(sources, runId) : cached
     this.#checkOwner()
     for (let at = 0; at < jobs.length; at++) {
       const { number } = jobs[at]!
@@ -313,11 +314,15 @@ export class Dispatcher implements Holder, QueueListener {
       const { owner, isReplaced, isCancelled } = job.run!
       const isOwned = owner === this.#owner && session.alive
       const isPaused = queue.copy.table.pausedUntil > queue.copy.table.time
+      const given = queue.copy.table.asTaken(job)
       // A replacement can change the name after the offer.
-      const isKnown = this.#names?.some((name) => name === job.options?.name) ?? true
-      if (!receiver || !value || isReplaced || isCancelled || isPaused || !isOwned || !isKnown)
+      const isKnown = this.#names?.some((name) => name === given?.options?.name) ?? true
+      const givesWay = !given || (isReplaced && !awaitsRerun(job, given))
+      if (!receiver || !value || givesWay || isCancelled || isPaused || !isOwned || !isKnown) {
+        // Each value may be deleted before it is read. The job must not starve the others then.
+        if (isReplaced && !(given && value)) queue.copy.order.onStart(job, this.#names)
         this.#release(number, runId)
-      else receiver.onTaken(this.#begin(job, token, value))
+      } else receiver.onTaken(this.#begin(job, given, token, value))
     }
   }
 
@@ -331,7 +336,7 @@ export class Dispatcher implements Holder, QueueListener {
     releasing.then(end, end)
   }
 
-  async #fetchValues(jobs: readonly Job[], runId: string): Promise<(Buffer | undefined)[]> {
+  async #fetchValues(jobs: readonly Taken[], runId: string): Promise<(Buffer | undefined)[]> {
     const contents = await this.queue.fetchContents(jobs, false).catch(async (error: unknown) => {
       if (codeOf(error) !== 'BAD_DATA') throw error
       return Promise.all(jobs.map((job) => this.#fetchOrBury(job, runId)))
@@ -340,7 +345,7 @@ export class Dispatcher implements Holder, QueueListener {
   }
 
   /** A job without its value would stop the queue. */
-  async #fetchOrBury(job: Job, runId: string): Promise<{ readonly value: Buffer } | undefined> {
+  async #fetchOrBury(job: Taken, runId: string): Promise<{ readonly value: Buffer } | undefined> {
     try {
       return (await this.queue.fetchContents([job], false))[0]
     } catch (error) {
@@ -361,8 +366,8 @@ export class Dispatcher implements Holder, QueueListener {
     return undefined
   }
 
-  #begin(job: Job, token: number, value: Buffer): Attempt {
-    const attempt = new Attempt(this, job, token, value)
+  #begin(job: Job, taken: Taken, token: number, value: Buffer): Attempt {
+    const attempt = new Attempt(this, job, taken, token, value)
     const endUse = this.#users.add()
     const endJob = this.session.jobs.begin({
       name: `the item ${attempt.path}`,
@@ -450,4 +455,12 @@ export class Dispatcher implements Holder, QueueListener {
     void this.queue.writes.send([kind, this.#owner!])
     this.queue.writes.sendAll()
   }
+}
+
+/**
+ * True if the job has waited again because of a replacement. It does not give way to another one,
+ * because they may never stop arriving.
+ */
+function awaitsRerun({ history }: Job, { failures, crashes }: Taken): boolean {
+  return history === 'repeat' && failures + crashes === 0
 }

@@ -164,8 +164,6 @@ export class Progress {
   }
 
   onUnlock(item: Item, run: Run | undefined): void {
-    // A consumer is not idle while it releases a job that was replaced before its start.
-    if (run === undefined && item.isReplaced) this.onTake(item)
     if (run === undefined) return
     const state = this.#stateOf(run.consumer)
     if (state.runs-- >= run.consumer.concurrency) state.freeAt = this.#at

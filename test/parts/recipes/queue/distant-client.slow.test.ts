@@ -75,3 +75,36 @@ test('a distant client uses its free capacity although urgent jobs keep arriving
   }
   t.true(runs.includes('usual'))
 })
+
+/** Replaces one job much more often than a round trip takes, while three others wait behind it. */
+async function runsBesideReplacements(t: ExecutionContext, distanceMs: number): Promise<string[]> {
+  const { world, near, far } = await queues(t, distanceMs)
+  const runs: string[] = []
+  await near.put('0', { id: 'busy' })
+  for (const data of ['a', 'b', 'c']) await near.put(data)
+  void far.consume((data) => void runs.push(String(data)))
+  for (let round = 1; round <= 600; round += 1) {
+    await near.put(String(round), { id: 'busy', replace: true })
+    await world.advance(distanceMs / 2)
+  }
+  const during = [...runs]
+  await finished(world, near.result('busy').catch(String))
+  t.is(runs.at(-1), '600')
+  t.deepEqual(runs, [...new Set(runs)], 'no value runs twice')
+  return during
+}
+
+test('a distant client runs a job that keeps being replaced, and the jobs behind it', async (t) => {
+  const runs = await runsBesideReplacements(t, 50)
+  t.deepEqual(runs.filter(isLetter), ['a', 'b', 'c'])
+  t.false(runs.every(isLetter))
+})
+
+test('a job whose values are deleted before a client can read them holds up no others', async (t) => {
+  const runs = await runsBesideReplacements(t, 300)
+  t.deepEqual(runs.filter(isLetter), ['a', 'b', 'c'])
+})
+
+function isLetter(data: string): boolean {
+  return /^[a-z]$/.test(data)
+}
