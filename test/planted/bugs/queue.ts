@@ -3,6 +3,7 @@ import type { Bug, Check } from '../bug.js'
 
 const TABLE_TEST: Check = { kind: 'test', name: 'parts/recipes/queue/table' }
 const CRASH_TEST: Check = { kind: 'test', name: 'parts/recipes/queue/crash-backoff' }
+const DISTANT_TEST: Check = { kind: 'test', name: 'parts/recipes/queue/distant-client.slow' }
 
 /** @param file Below `recipes/queue/`, without `.js`. */
 function bug(
@@ -302,6 +303,28 @@ export const QUEUE_CALLS: readonly Bug[] = [
     seedOf('queue', 78),
   ),
   bug(
+    'list-ignores-name',
+    'a list has the jobs of other names',
+    ['listing', 'name !== job.options?.name', 'false'],
+    seedOf('queue', 6),
+  ),
+  bug(
+    'own-max-retry-delay-ignored',
+    "the worker's `maxRetryDelay` overrides that of a job",
+    [
+      'working/retries',
+      'options?.maxRetryDelay ?? delayMsMax',
+      'delayMsMax ?? options?.maxRetryDelay',
+    ],
+    seedOf('queue', 12),
+  ),
+  bug(
+    'max-retry-delay-ignored',
+    "the worker's `maxRetryDelay` bounds no backoff",
+    ['working/retries', '?? delayMsMax', ''],
+    seedOf('queue', 4),
+  ),
+  bug(
     'old-events',
     'a listener gets the outcomes from before its call',
     ['outcomes', '!this.hasBegun ||', ''],
@@ -328,6 +351,18 @@ export const QUEUE_WORKERS: readonly Bug[] = [
     'repeats never alternate with first attempts',
     ['table/job-order', 'STARVING_MS = 2000', 'STARVING_MS = Infinity'],
     seedOf('queue', 22),
+  ),
+  bug(
+    'replaced-job-never-starts',
+    'a job gives way to each replacement',
+    ['working/dispatcher', '!awaitsRerun(job, given)', 'true'],
+    DISTANT_TEST,
+  ),
+  bug(
+    'unread-job-starves-others',
+    'a job whose value is deleted during each take keeps its turn',
+    ['working/dispatcher', '!(given && value)', 'false'],
+    DISTANT_TEST,
   ),
   bug(
     'checkpoint-without-history',

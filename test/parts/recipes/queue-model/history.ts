@@ -24,7 +24,7 @@ export type Request =
   | { readonly name: 'get' | 'result'; readonly id: string }
   | { readonly name: 'counts' | 'isPaused' | 'resume' | 'take' }
   | { readonly name: 'pause'; readonly duration: number | undefined }
-  | { readonly name: 'list'; readonly state: AnyState }
+  | { readonly name: 'list'; readonly state: AnyState; readonly jobName: string | undefined }
   | {
       readonly name: 'clear' | 'retryAll'
       readonly state: AnyState

@@ -25,6 +25,7 @@ export interface PutOptions {
   readonly replace?: boolean | undefined
   readonly attempts?: number | undefined
   readonly retryDelay?: number | undefined
+  readonly maxRetryDelay?: number | undefined
 }
 
 export interface NewJob {
@@ -45,6 +46,7 @@ export interface Notice {
 export interface RetryOptions {
   readonly attempts: number
   readonly retryDelay: number | ((attempt: number, error: unknown) => number)
+  readonly maxRetryDelay?: number | undefined
   readonly deaths: number
 }
 
@@ -88,11 +90,12 @@ export interface Item {
   readonly priority: number
   readonly attempts: number | undefined
   readonly retryDelay: number | undefined
+  readonly maxRetryDelay: number | undefined
   /** Set until the item is due. Such an item has no position yet. */
   readonly delayedBy: 'put' | 'requeue' | undefined
   /** The end of its delay or its backoff. For a completed job: the time of its completion. */
   readonly dueAt: number
-  /** True if `dueAt` comes from the consumers' `retryDelay`, so that a new one may shorten it. */
+  /** True if `dueAt` comes only from the consumers' `retryDelay`, so a new one may shorten it. */
   readonly awaitsRetry: boolean
   /** The time of the put, or of the retry of a dead letter. */
   readonly createdAt: number
@@ -116,7 +119,15 @@ export interface Item {
 
 type Given = Pick<
   Item,
-  'data' | 'update' | 'name' | 'id' | 'key' | 'priority' | 'attempts' | 'retryDelay'
+  | 'data'
+  | 'update'
+  | 'name'
+  | 'id'
+  | 'key'
+  | 'priority'
+  | 'attempts'
+  | 'retryDelay'
+  | 'maxRetryDelay'
 >
 
 const NO_ATTEMPTS = {
@@ -214,8 +225,9 @@ export class QueueModel {
     const present = this.withId(id)
     if (present !== undefined)
       return options.replace === true && this.#replace(present, data, options)
-    const given = { data, update: undefined, name: options.name, id, key, priority }
-    this.#moveToEnd(this.#add({ ...given, attempts, retryDelay }), delay, 'put')
+    const { name, maxRetryDelay } = options
+    const given = { data, update: undefined, name, id, key, priority }
+    this.#moveToEnd(this.#add({ ...given, attempts, retryDelay, maxRetryDelay }), delay, 'put')
     return true
   }
 
@@ -239,6 +251,7 @@ export class QueueModel {
       name: options.name,
       attempts,
       retryDelay,
+      maxRetryDelay: options.maxRetryDelay,
       failures: 0,
       earlierFailures: 0,
       deaths: 0,
@@ -458,16 +471,17 @@ export class QueueModel {
     const { attempts = this.options.attempts, retryDelay = this.options.retryDelay } = item
     if (item.isReplaced || item.failures + 1 >= attempts) return this.bury(item)
     this.#notify('failed', item)
+    const { maxRetryDelay = this.options.maxRetryDelay } = item
     const isComputed = typeof retryDelay === 'function'
     const delayMs = isComputed
       ? retryDelay(item.failures + 1, error)
-      : Math.min(retryDelay * 2 ** item.failures, RETRY_DELAY_MS_MAX)
+      : Math.min(retryDelay * 2 ** item.failures, maxRetryDelay ?? RETRY_DELAY_MS_MAX)
     this.#change(item, {
       holder: undefined,
       progress: undefined,
       failures: item.failures + 1,
       dueAt: this.now + delayMs,
-      awaitsRetry: item.retryDelay === undefined && !isComputed,
+      awaitsRetry: (item.retryDelay ?? maxRetryDelay) === undefined && !isComputed,
       isRepeat: true,
     })
   }

@@ -96,10 +96,11 @@ export class RecordedQueue {
     })
   }
 
-  list(state: AnyState): Promise<Listed[] | undefined> {
-    return this.#record({ name: 'list', state }, async () => {
+  list(state: AnyState, jobName?: string): Promise<Listed[] | undefined> {
+    return this.#record({ name: 'list', state, jobName }, async () => {
       const all: Listed[] = []
-      for await (const item of this.queue.withResults().list(state)) all.push(listed(item))
+      for await (const item of this.queue.withResults().list(state, { name: jobName }))
+        all.push(listed(item))
       return all
     })
   }

@@ -86,7 +86,7 @@ function problemOf(call: Call, span: Span): string | false | undefined {
     case 'isPaused':
       return readProblem(call, span, (model, now) => now < model.pausedUntil)
     case 'list':
-      return listProblem(call.state, call.result as Listed[], span)
+      return listProblem(call.state, call.jobName, call.result as Listed[], span)
     case 'clear':
     case 'retryAll': {
       const mayStay = ({ id, data }: Item): boolean =>
@@ -178,13 +178,21 @@ function listedProblem(listed: Listed, versions: Item[], span: Span): string | u
   return isRight ? undefined : `the model has ${show(item)}`
 }
 
-function listProblem(state: AnyState, all: Listed[], span: Span): string | undefined {
+function listProblem(
+  state: AnyState,
+  name: string | undefined,
+  all: Listed[],
+  span: Span,
+): string | undefined {
+  const isWanted = (job: Pick<Item, 'name'>): boolean => name === undefined || job.name === name
+  const stranger = all.find((listed) => !isWanted(listed))
+  if (stranger !== undefined) return `${stranger.data} has another name`
   const versions = versionsIn(span)
   for (const listed of all) {
     const problem = listedProblem(listed, versions, span)
     if (problem !== undefined) return problem
   }
-  const sure = alwaysIn(state, span)
+  const sure = alwaysIn(state, span).filter(isWanted)
   const missing = sure.find((item) => !all.some(({ data }) => data === item.data))
   if (missing !== undefined) return `it lacks ${missing.data}`
   // The order of delayed items with one time is not defined, nor is the position of one that has

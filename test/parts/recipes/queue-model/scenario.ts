@@ -51,6 +51,8 @@ export interface Scenario {
   readonly operations: readonly Operation[]
   /** The chance of each feature. */
   readonly chances: Readonly<Record<Feature, number>>
+  /** Set if jobs draw their own `maxRetryDelay` from these. */
+  readonly maxRetryDelays?: readonly (number | undefined)[]
   /** Set if the program uses results, progress and the cancellation of running jobs. */
   readonly outcomes?: {
     /** Each worker draws its `keepCompleted` from these. */
@@ -90,14 +92,26 @@ type Feature =
   | 'bury'
   | 'followUp'
 
-/** Two seeds of five have `outcomes`, and each third one has `extras`. */
+/** Two seeds of five have `outcomes`, each third one `extras`, and each fourth `maxRetryDelays`. */
 export function scenarioOf(seed: number): Scenario {
   const dice = new Random(seed).fork('scenario')
-  const basic = basicScenario(dice)
+  const plain = basicScenario(dice)
+  const basic = seed % 4 === 0 ? withMaxRetryDelays(plain, dice.fork('maxRetryDelay')) : plain
   const hasExtras = seed % 3 === 0
   const hasOutcomes = seed % 5 === 0 || seed % 5 === 3 || (hasExtras && seed % 5 === 1)
   const scenario = hasOutcomes ? withOutcomes(basic, dice) : basic
   return hasExtras ? withExtras(scenario, dice) : scenario
+}
+
+/** The bounds are below the first backoff, between two backoffs, or never reached. */
+function withMaxRetryDelays(scenario: Scenario, dice: Random): Scenario {
+  const { retries, chances } = scenario
+  return {
+    ...scenario,
+    retries: { ...retries, maxRetryDelay: dice.pick([undefined, 0, 30, 70, 450]) },
+    chances: { ...chances, fail: Math.max(chances.fail, 0.15) },
+    maxRetryDelays: [undefined, undefined, undefined, 0, 35, 1000, Infinity],
+  }
 }
 
 function withExtras(scenario: Scenario, dice: Random): Scenario {

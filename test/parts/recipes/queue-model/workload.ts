@@ -12,7 +12,7 @@ import type { QueueItem } from '../../../../lib/recipes/index.js'
 import { ATTEMPT_LISTENER } from '../../../../lib/recipes/queue/working/consume-options.js'
 import { partsOf } from './history.js'
 import type { History, Run, Consumer } from './history.js'
-import type { PutOptions } from './model.js'
+import type { AnyState, PutOptions } from './model.js'
 import { watch } from './notices.js'
 import { ENOUGH, UNSTORABLE } from './recorded-queue.js'
 import type { RecordedQueue } from './recorded-queue.js'
@@ -40,6 +40,7 @@ export class Workload {
   readonly #puts = new Map<string, { readonly isFailing: boolean }>()
   #backlog = 0
   #runs = 0
+  #lists = 0
 
   constructor(
     scenario: Scenario,
@@ -162,10 +163,16 @@ export class Workload {
       if (this.#uses('cancelRunning')) await queue.cancelRunning(id)
       else if (this.#adds('purge')) await queue.byId('purge', id)
       await queue.get(id)
-      if (dice.chance(0.2)) await queue.list(dice.pick(['running', 'completed'] as const))
+      if (dice.chance(0.2)) await this.#list(queue, dice.pick(['running', 'completed'] as const))
       if (this.#uses('clear')) await queue.changeAll('completed', this.#someFilter())
       await queue.user.sleep(dice.integer(1000))
     }
+  }
+
+  /** If jobs have names, the calls ask in turn for all jobs and for those of each name. */
+  #list(queue: RecordedQueue, state: AnyState): Promise<unknown> {
+    const names = [...new Set([undefined, ...(this.#scenario.extras?.jobNames ?? [])])]
+    return queue.list(state, names[(this.#lists += 1) % names.length])
   }
 
   #someFilter(): ((data: string) => boolean) | undefined {
@@ -182,6 +189,7 @@ export class Workload {
 
   #putOptions(id: string | undefined): PutOptions {
     const dice = this.#dice
+    const { maxRetryDelays } = this.#scenario
     const hasOwnRetries = this.#chance('ownRetries')
     return {
       id,
@@ -192,6 +200,7 @@ export class Workload {
       priority: this.#chance('priority') ? dice.pick([5, 101]) : undefined,
       attempts: hasOwnRetries ? dice.range(1, 3) : undefined,
       retryDelay: hasOwnRetries ? dice.pick([undefined, 0, 700]) : undefined,
+      maxRetryDelay: maxRetryDelays && dice.pick(maxRetryDelays),
     }
   }
 
@@ -418,7 +427,7 @@ export class Workload {
       case 'get':
         return allEnded([queue.get(this.#someId()), queue.get(this.#someId())])
       case 'list':
-        return queue.list(dice.pick(['waiting', 'running', 'delayed', 'dead'] as const))
+        return this.#list(queue, dice.pick(['waiting', 'running', 'delayed', 'dead'] as const))
       case 'counts':
         return this.#count(queue)
       case 'isPaused':
