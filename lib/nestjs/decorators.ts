@@ -28,12 +28,10 @@ export type DecoratorFor<Signature> = <Method extends Signature>(
 export interface CronOptions extends Pick<ScheduleOptions, 'timeZone' | 'missed' | 'timeout'> {
   /**
    * The name under which all processes share the schedule, and which `shared.requestRun` and
-   * `shared.scheduleState` take. Set it if a minifier renames your classes, or before you rename
-   * the class or the method: processes with different names each run the job.
-   *
-   * @default The names of the class and the method, such as `Reports.send`.
+   * `shared.scheduleState` take. It must be unique among all services that share the state: of two
+   * methods with one name, only one runs.
    */
-  readonly name?: string | undefined
+  readonly name: string
 }
 
 /**
@@ -136,16 +134,22 @@ export function Process(
  *
  * @param expression Five fields, or six with the seconds in front. `0 3 * * *` is every day at
  *   03:00.
- * @param options By default the time zone is UTC, and not the local one as in `@nestjs/schedule`.
- * @throws TypeError (`BAD_ARGUMENTS`) if the method is static.
+ * @param options `name` is required, and `timeZone` defaults to UTC, unlike in Nest's package.
+ * @throws TypeError (`BAD_ARGUMENTS`) if the name is missing, or the method is static.
  */
 export function Cron(
   expression: string,
-  options?: CronOptions,
+  options: CronOptions,
 ): DecoratorFor<ScheduledJob<Coordinator>> {
   return (prototype, key, descriptor) => {
-    checkObject(checkMethod('@Cron', prototype, key, descriptor), options)
-    const { name, ...rest } = options ?? {}
+    const label = checkMethod('@Cron', prototype, key, descriptor)
+    checkObject(label, options)
+    // No default can tell another service's method from the same one in another program or release.
+    if (options?.name === undefined)
+      throw badArguments(
+        `${label}: @Cron needs the option 'name', such as { name: 'shop-report' }. Choose one that no other service with the same state uses`,
+      )
+    const { name, ...rest } = options
     const { cron } = ownMarks(prototype)
     cron.set(key, [...(cron.get(key) ?? []), { expression, name, options: rest }])
   }

@@ -21,7 +21,7 @@ export interface ProcessMark {
 
 export interface CronMark {
   readonly expression: string
-  readonly name: string | undefined
+  readonly name: string
   readonly options: Parameters<Shared['schedule']>[3]
 }
 
@@ -64,7 +64,7 @@ export function inheritedMarks(prototype: object | null): Marks {
   }
 }
 
-/** Names a method in a message, and is the default name of its schedule. */
+/** Names a method in a message. */
 export function labelOf(prototype: object, key: MethodKey): string {
   return `${prototype.constructor.name}.${String(key)}`
 }

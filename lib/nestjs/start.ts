@@ -96,7 +96,7 @@ function claim(queues: Map<string, Method[]>, queue: string, method: Method): vo
 function schedulesOf({ prototype, marks, call }: Decorated, labels: Map<string, string>): Start[] {
   return [...marks.cron].flatMap(([key, all]) => {
     const label = labelOf(prototype, key)
-    return all.map(({ expression, name = label, options }): Start => {
+    return all.map(({ expression, name, options }): Start => {
       const other = labels.get(name)
       if (other !== undefined)
         throw badArguments(`${both(other, label)} both have a schedule named ${describe(name)}`)

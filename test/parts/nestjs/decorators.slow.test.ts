@@ -201,22 +201,53 @@ test.serial('an inherited method that is wrapped later runs, also with aliases',
   await module.close()
 })
 
-test.serial('two applications run each time once, under the name of the method', async (t) => {
+test.serial('two applications run each time once, under the name of the schedule', async (t) => {
   const times: number[] = []
   class Reports {
     send(_: AbortSignal, { time }: { time: Date }): void {
       times.push(time.getTime())
     }
   }
-  decorate(Reports, [Injectable({ scope: Scope.REQUEST })], { send: [Cron(EACH_SECOND)] })
+  decorate(Reports, [Injectable({ scope: Scope.REQUEST })], {
+    send: [Cron(EACH_SECOND, { name: 'report' })],
+  })
   const dir = temporaryDirectory(t)
   const first = await compile(t, { providers: [Reports] }, dir)
   const second = await compile(t, { providers: [Reports] }, dir)
   await Promise.all([first.module.init(), second.module.init()])
   await eventually('three runs', () => times.length >= 3)
   t.deepEqual(times, [...new Set(times)])
-  t.truthy(await second.shared.scheduleState('Reports.send'))
+  t.truthy(await second.shared.scheduleState('report'))
   await Promise.all([first.module.close(), second.module.close()])
+})
+
+/** Returns a class that has the same name in each service, as copies of a template have. */
+function tasksOf(service: string, runs: Set<string>, decorator: unknown): Type {
+  class Tasks {
+    handleCron(): void {
+      runs.add(service)
+    }
+  }
+  return decorate(Tasks, [], { handleCron: [decorator] })
+}
+
+test.serial('two services in one directory both run a method that has the same name', async (t) => {
+  const [dir, runs] = [temporaryDirectory(t), new Set<string>()]
+  const modules = []
+  for (const name of ['billing', 'shop']) {
+    const providers = [tasksOf(name, runs, Cron(EACH_SECOND, { name }))]
+    modules.push(await (await compile(t, { providers }, dir)).module.init())
+  }
+  await eventually('both run', () => runs.size === 2)
+  await t.notThrowsAsync(Promise.all(modules.map((module) => module.close())))
+})
+
+test('a schedule without a name, which two services would share unnoticed, is refused', (t) => {
+  const refusal = { code: 'BAD_ARGUMENTS', message: /^Tasks.handleCron: @Cron needs .* 'name'/ }
+  // @ts-expect-error -- the options are required
+  t.throws(() => tasksOf('shop', new Set(), Cron(EACH_SECOND)), refusal)
+  // @ts-expect-error -- the name is required
+  t.throws(() => tasksOf('shop', new Set(), Cron(EACH_SECOND, { timeZone: 'UTC' })), refusal)
 })
 
 function jobs(own: ClassDecorator[], methods?: Record<string, Foreign[]>): Type {
@@ -242,10 +273,13 @@ const MISTAKES: Record<string, [providers: Provider[], message: RegExp]> = {
     [jobs([Processor('q', { concurrency: 0 })], { a: [Process()] })],
     /^Jobs.a: option 'concurrency'/,
   ],
-  'an invalid cron expression': [[jobs([], { a: [Cron('hourly')] })], /^Jobs.a: .*hourly/],
+  'an invalid cron expression': [
+    [jobs([], { a: [Cron('hourly', { name: 'x' })] })],
+    /^Jobs.a: .*hourly/,
+  ],
   'two schedules with one name': [
-    [jobs([], { a: [Cron(EACH_SECOND)], b: [Cron(EACH_SECOND, { name: 'Jobs.a' })] })],
-    /^Jobs.a and Jobs.b both have a schedule named "Jobs.a"$/,
+    [jobs([], { a: [Cron(EACH_SECOND, { name: 'x' })], b: [Cron(EACH_SECOND, { name: 'x' })] })],
+    /^Jobs.a and Jobs.b both have a schedule named "x"$/,
   ],
 }
 
@@ -267,7 +301,7 @@ for (const [name, [providers, message]] of Object.entries(MISTAKES)) {
 test.serial('a second VivariumModule, which would start all work twice, is refused', async (t) => {
   const dir = temporaryDirectory(t)
   const feature = { module: class Feature {}, imports: [VivariumModule.forRoot({ dir })] }
-  const providers = [jobs([], { a: [Cron(EACH_SECOND)] })]
+  const providers = [jobs([], { a: [Cron(EACH_SECOND, { name: 'x' })] })]
   const { module } = await compile(t, { imports: [feature], providers }, dir)
   for (const each of module.get<Shared>(VIVARIUM, { each: true })) t.teardown(() => each.close())
   const message = /^the decorators of Jobs need one VivariumModule, but the application has 2$/
@@ -278,5 +312,8 @@ test("the arguments of Bull's decorators and a static method are refused", (t) =
   const [bull, code]: [Foreign, string] = [{ name: 'x' }, 'BAD_ARGUMENTS']
   t.throws(() => jobs([Processor(bull)]), { code, message: /^Jobs: the queue's name/ })
   t.throws(() => jobs([], { a: [Process(bull)] }), { code, message: /^Jobs.a: the job's name/ })
-  t.throws(() => Cron(EACH_SECOND)(jobs([]), 'a', {}), { code, message: /^Jobs.a: .* static/ })
+  t.throws(() => Cron(EACH_SECOND, { name: 'x' })(jobs([]), 'a', {}), {
+    code,
+    message: /^Jobs.a: .* static/,
+  })
 })
