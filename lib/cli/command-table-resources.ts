@@ -67,7 +67,7 @@ const ENTRIES: readonly Entry[] = [
   list            the keys
   get KEY         its value and its time to live
   set KEY JSON|-  - reads standard input
-  delete KEY      delete one key
+  delete KEY      delete one key, or invalidate its running load
   clear           delete all keys`,
     options: {
       ttl: { value: 'TIME', help: 'with set: the time to live (as before; none for a new key)' },

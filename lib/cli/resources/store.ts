@@ -40,7 +40,7 @@ function storeOf({ session, path }: Resource): Promise<Store> {
  */
 async function storedKeyOf(resource: Resource, shown: string): Promise<string> {
   const store = await storeOf(resource)
-  return storedTextOf(shown, (key) => store.has(key))
+  return storedTextOf(shown, (key) => store.has(key) || store.loadAccess().isLoading(key))
 }
 
 async function entryOf(resource: Resource, key: string): Promise<StoreEntry<unknown>> {
@@ -79,9 +79,14 @@ async function set(resource: Resource, key: string, value: unknown): Promise<voi
 
 async function remove(resource: Resource, shown: string): Promise<void> {
   const key = await storedKeyOf(resource, shown)
-  await entryOf(resource, key)
+  const store = await storeOf(resource)
+  const isLoading = store.loadAccess().isLoading(key)
+  if (!isLoading) await entryOf(resource, key)
   await confirmDeletion(resource, `the key ${quoted(key)} of the store ${quoted(resource.name)}`)
-  printDeleted(resource, Number(await (await storeOf(resource)).delete(key)))
+  const isDeleted = await store.delete(key)
+  printDeleted(resource, Number(isDeleted))
+  if (isLoading && !isDeleted)
+    resource.output.note('the key was being loaded, and that value will not be stored')
 }
 
 async function clear(resource: Resource): Promise<void> {

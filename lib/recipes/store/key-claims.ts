@@ -51,6 +51,11 @@ export class KeyClaims {
     return this.#claims.size
   }
 
+  /** True if any loader could still store a value for the key. */
+  hasAny(key: string): boolean {
+    return this.#claims.has(key)
+  }
+
   /** True if the loader has claimed the key, and the key has not been written since. */
   has(key: string, loader: unknown): boolean {
     return this.#claims.get(key)?.loaders.some((each) => each === loader) === true

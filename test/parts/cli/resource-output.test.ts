@@ -14,6 +14,7 @@ import { excerpt, recordText, rowsText } from '../../../lib/cli/resources/record
 import { SCHEDULE } from '../../../lib/cli/resources/schedule.js'
 import { SETTINGS } from '../../../lib/cli/resources/settings.js'
 import { STORE } from '../../../lib/cli/resources/store.js'
+import { open } from '../../../lib/index.js'
 import type { Session } from '../../../lib/index.js'
 import { Queue, RateLimiter, Store } from '../../../lib/recipes/index.js'
 import type { Ensemble } from '../../../lib/testing/index.js'
@@ -243,6 +244,26 @@ test('the actions on a store say what they did, or why not', async (t) => {
   await prints('delete k', YES, 'deleted 1 key\n', '{"name":"x","deleted":1}')
   await prints('clear', {}, unconfirmed('all of the store "x" (now 2 keys)'))
   await prints('clear', YES, 'deleted 2 keys\n', '{"name":"x","deleted":2}')
+})
+
+test('the deletion of an absent key keeps its running load from being stored', async (t) => {
+  const { ensemble, session, prints } = await scene(t, STORE)
+  const store = (await open({ session })).store('x')
+  let finish: ((value: string) => void) | undefined
+  const loading = store.getOrLoad('k', () => new Promise((resolve) => (finish = resolve)))
+  await ensemble.until(() => finish !== undefined)
+  await prints('delete z', YES, '1 NOT_FOUND: the store "x" has no key "z"')
+  await prints('delete k', {}, unconfirmed('the key "k" of the store "x"'))
+  await prints(
+    'delete k',
+    YES,
+    'deleted 0 keys\n',
+    '{"name":"x","deleted":0}',
+    'note: the key was being loaded, and that value will not be stored',
+  )
+  finish!('stale')
+  await loading
+  t.false(await store.has('k'))
 })
 
 test('the actions on a rate limit list the busiest key first, and give back points', async (t) => {
