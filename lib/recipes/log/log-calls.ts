@@ -8,6 +8,13 @@ import type { Op } from '../../app/api/op.js'
 import type { BatchedCall } from '../common/timeouts.js'
 import type { Upload } from './uploads.js'
 
+/**
+ * The *lanes* of a call are a set of bits. While a large value is uploaded, a call waits only for
+ * the earlier calls with which it shares a lane. This is the lane of the program's calls.
+ */
+export const CALL_LANE = 1
+export const NO_LANE = 0
+
 /** A call that waits for the result of its command. */
 export interface LogWrite {
   readonly answer: BatchedCall<unknown>
@@ -15,6 +22,7 @@ export interface LogWrite {
   readonly ops?: readonly Op[] | undefined
   /** Its large data. Such a call gets a batch of its own too. */
   readonly upload?: Upload | undefined
+  readonly lanes: number
 }
 
 /** A call that waits until the local copy is up to date. */
@@ -27,6 +35,10 @@ export class Read {
   constructor(result: () => unknown, answer: BatchedCall<unknown>) {
     this.answer = answer
     this.#result = result
+  }
+
+  get lanes(): number {
+    return CALL_LANE
   }
 
   settle(): void {

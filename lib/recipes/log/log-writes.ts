@@ -8,9 +8,9 @@
  * another request, all waiting calls are sent first, so that they keep their place in the session's
  * order. A read that must follow all earlier calls waits in the same queue.
  *
- * A call with large data stays at the front of that queue while its chunks are written
- * (uploads.ts). The later calls of this log wait for it, but the session's other requests overtake
- * all of them.
+ * A call with large data is *set aside* while its chunks are written (uploads.ts), and so are the
+ * later calls that must follow it (log-calls.ts), and further large ones. All other calls, and the
+ * session's other requests, overtake them. Afterwards they return to the front of the queue.
  */
 import { Fifo } from '../../core/base/fifo.js'
 import { codeOf } from '../../core/base/kind.js'
@@ -25,7 +25,7 @@ import { failedOp, payloadBytesOf } from '../common/multis.js'
 import { SharedRequest } from '../common/timeouts.js'
 import { BatchWriter } from './batch-writer.js'
 import { debugLogOf, failureText, logQuota } from './debug-log.js'
-import { Read } from './log-calls.js'
+import { NO_LANE, Read } from './log-calls.js'
 import type { LogWrite } from './log-calls.js'
 import type { LogCopy } from './log-copy.js'
 import { answerInOrder } from './log-reads.js'
@@ -63,8 +63,8 @@ export interface Batch {
 interface Calls<Write> {
   readonly writes: Write[]
   readonly reads: Read[]
-  /** The next call, if no batch can be sent before its upload. */
-  readonly large?: Write
+  /** True if the next call is a large one, whose batch must wait for those in flight. */
+  readonly mustWait?: boolean
 }
 
 export abstract class LogWrites<Write extends LogWrite, Result> {
@@ -90,6 +90,10 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
   #dropped = 0
   /** Resolves when the chunks of failed calls are deleted. The next upload may need their space. */
   #discarding: Promise<unknown> | undefined
+  /** The calls that are set aside, and all their lanes. It exists during an upload. */
+  #aside: { readonly calls: Fifo<Write | Read>; lanes: number } | undefined
+  /** Continues `#run` if that waits for an upload. */
+  #wake: (() => void) | undefined
 
   constructor(log: ReadableLog, copy: LogCopy<LogTable, Result>, hooks: BatchHooks) {
     this.log = log
@@ -163,6 +167,7 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
 
   enqueue(call: Write | Read): void {
     this.waiting.push(call)
+    this.#wake?.()
     this.flush()
     if (this.keepsOrder) this.log.session.scope.held.hold(this.sendInOrder)
   }
@@ -197,7 +202,11 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
   async #run(isEmpty: boolean): Promise<void> {
     const { clock } = this.log.session
     if (isEmpty) await this.sendBatch([], true)
-    while (this.waiting.length > 0 || this.#sentEarly !== undefined) {
+    while (this.waiting.length > 0 || this.#sentEarly !== undefined || this.#aside !== undefined) {
+      if (this.waiting.length === 0 && this.#sentEarly === undefined) {
+        await new Promise<void>((resolve) => (this.#wake = resolve))
+        this.#wake = undefined
+      }
       // Wait for the end of the tick, so that its calls, such as those that a sync has just
       // unblocked, share a txn. A sync waits for the end of the tick by itself, so a batch that
       // ends with a sync need not wait here.
@@ -220,24 +229,29 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
    */
   readonly onDrop = (): void => {
     this.#dropped += 1
-    if (2 * this.#dropped < this.waiting.length) return
-    const calls = this.waiting.toArray()
+    if (2 * this.#dropped < this.waiting.length + (this.#aside?.calls.length ?? 0)) return
     this.#dropped = 0
-    this.waiting.clear()
+    if (this.#aside !== undefined) this.#removeDropped(this.#aside.calls)
+    this.#removeDropped(this.waiting)
+  }
+
+  #removeDropped(queue: Fifo<Write | Read>): void {
+    const calls = queue.toArray()
+    queue.clear()
     for (const call of calls) {
-      if (call.answer.isOpen) this.waiting.push(call)
+      if (call.answer.isOpen) queue.push(call)
       else if (!(call instanceof Read)) this.end(call)
     }
   }
 
   /**
-   * Sends the waiting calls now, up to the first large one. Also runs when `close` no longer waits:
-   * like any other write, a call that was made before `close` takes effect.
+   * Sends the waiting calls now, except those that an upload holds up. Also runs when `close` no
+   * longer waits: like any other write, a call that was made before `close` takes effect.
    */
   readonly sendAll = (): void => {
     while (this.waiting.length > 0) {
       const calls = this.#takeCalls(true)
-      if (calls.large !== undefined) return
+      if (calls.mustWait === true) return
       const endReservation = this.reserve(calls.writes)
       const sending = this.#sendNext(calls).then(endReservation)
       this.#sentEarly = this.#sentEarly?.then(() => sending) ?? sending
@@ -262,14 +276,32 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
   }
 
   /** Sends one batch, and has its reads answered. Never rejects. */
-  async #sendNext({ writes, reads, large } = this.#takeCalls(false)): Promise<void> {
-    if (large !== undefined) return this.#upload(large)
+  async #sendNext({ writes, reads } = this.#takeCalls(false)): Promise<void> {
     const sending = writes.length > 0 ? this.sendBatch(writes, false) : undefined
     if (reads.length > 0) await answerInOrder(this.log, this.#copy, reads, sending)
     if (sending !== undefined) await sending
   }
 
-  /** Writes the chunks of the first waiting call. Never rejects. */
+  /** The first call that is set aside starts its upload. */
+  #setAside(call: Write | Read): void {
+    if (this.#aside === undefined) {
+      const calls = new Fifo<Write | Read>()
+      this.#aside = { calls, lanes: NO_LANE }
+      microtask(() => void this.#upload(call as Write).then(() => this.#putBack(calls)))
+    }
+    this.#aside.calls.push(call)
+    this.#aside.lanes |= call.lanes
+  }
+
+  #putBack(aside: Fifo<Write | Read>): void {
+    const calls = [...aside.toArray(), ...this.waiting.toArray()]
+    this.#aside = undefined
+    this.waiting.clear()
+    for (const call of calls) this.waiting.push(call)
+    this.#wake?.()
+  }
+
+  /** Writes the chunks of that call. Never rejects. */
   async #upload(call: Write): Promise<void> {
     try {
       if (!this.writer.isPrepared) await this.writer.prepareClient(this.#hooks.beforeWrite)
@@ -302,6 +334,10 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
     let bytes = 0
     for (let call = this.waiting.first; call !== undefined; call = this.waiting.first) {
       const { answer } = call
+      if (this.#aside !== undefined && (call.lanes & this.#aside.lanes) !== NO_LANE) {
+        this.#setAside(this.waiting.shift()!)
+        continue
+      }
       if (!(call instanceof Read)) {
         const callBytes = admit(call)
         if (answer.isOpen) bytes += callBytes
@@ -315,7 +351,8 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
         if (count === COMMANDS_MAX || ((bytes > bytesMax || isApart) && count > 0)) break
         if (call instanceof Read) reads.push(call)
         else if (call.upload === undefined) writes.push(call)
-        else if (isEarly || !call.upload.isSent) return { writes, reads, large: call }
+        else if (!call.upload.isSent) this.#setAside(call)
+        else if (isEarly) return { writes, reads, mustWait: true }
         else writes.push(call)
       }
       this.waiting.shift()

@@ -163,11 +163,7 @@ export class Upload {
     const plan = planUpload(this.#log, id, this.#data, this.#chunkBytes)
     const attempt: Attempt = (this.#attempt = { id, plan, sent: [] })
     if (this.#options.isInline === true) return attempt
-    debugLogOf(this.#log).debug(
-      '%s: later calls wait for a large value (chunks: %d)',
-      path,
-      plan.steps.length,
-    )
+    debugLogOf(this.#log).debug('%s: uploads a large value (chunks: %d)', path, plan.steps.length)
     const begin = (): Promise<unknown> => this.#send(plan.begin)
     attempt.sent.push(handled(session.scope.held.overtake(() => withParent(session, path, begin))))
     return attempt

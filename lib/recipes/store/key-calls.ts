@@ -1,5 +1,6 @@
 /** An unsettled write of a store or rate limiter. ../log/log-calls.ts says why it is a class. */
 import type { BatchedCall, TimeoutOptions } from '../common/timeouts.js'
+import { CALL_LANE, NO_LANE } from '../log/log-calls.js'
 import type { LogWrite } from '../log/log-calls.js'
 import type { Upload } from '../log/uploads.js'
 import type { Command } from './key-commands.js'
@@ -9,6 +10,8 @@ import type { ReadRound } from './read-round.js'
 
 /** Converts a command's result into the caller's result, or throws the caller's error. */
 export type Convert<T> = (result: Result, key: string) => T
+
+export type Step = 'load' | 'update'
 
 export interface CallOptions extends TimeoutOptions {
   /**
@@ -23,6 +26,8 @@ export interface CallOptions extends TimeoutOptions {
    * overflows the heap.
    */
   readonly isOfCache?: boolean | undefined
+  /** The call for which this write is one of several requests. */
+  readonly stepOf?: Step | undefined
 }
 
 export class Write implements LogWrite {
@@ -32,7 +37,7 @@ export class Write implements LogWrite {
   /** The number of keys beyond which this call evicts. */
   readonly maxKeys: number
   readonly isOfCache: boolean
-  /** The write's number in `ReadOrder`, and its entry in `PendingKeys`. */
+  /** The write's number in `ReadOrder`, or 0 for that of a load; and its entry in `PendingKeys`. */
   serial = 0
   group: WriteGroup | undefined
   /** Has the text of a large value. */
@@ -40,6 +45,7 @@ export class Write implements LogWrite {
   /** Set when the table has applied the write. */
   round: ReadRound | undefined
   readonly #convert: Convert<unknown>
+  readonly #stepOf: Step | undefined
 
   constructor(
     command: Command,
@@ -54,6 +60,16 @@ export class Write implements LogWrite {
     this.maxKeys = this.evicts ? (maxKeys ?? Infinity) : Infinity
     this.isOfCache = options.isOfCache === true
     this.#convert = convert
+    this.#stepOf = options.stepOf
+  }
+
+  /**
+   * The writes of a load need no order, because each write of their key ends its claim. The calls
+   * that must follow an update wait in its `UpdateOrder`, and a large value overtakes nothing.
+   */
+  get lanes(): number {
+    const isFree = this.#stepOf === 'load' || (this.#stepOf === 'update' && this.upload)
+    return isFree ? NO_LANE : CALL_LANE
   }
 
   settle(result: Result): void {

@@ -54,7 +54,8 @@ export class KeyWrites extends LogWrites<Write, Result> {
     const upload = this.#uploadOf(command)
     const write = new Write(withRef(command, upload), convert, answer, options)
     write.upload = upload
-    write.serial = this.#copy.readOrder.addWrite()
+    // A load can overtake the writes for which a read waits, so it must not end that wait.
+    if (options.stepOf !== 'load') write.serial = this.#copy.readOrder.addWrite()
     write.group = this.pending.add(command)
     this.enqueue(write)
     return answer.promise as Promise<T>

@@ -11,7 +11,7 @@ import { payloadBytesOf } from '../../common/multis.js'
 import { lastingReserveOps } from '../../common/reserve.js'
 import { BatchedCall } from '../../common/timeouts.js'
 import type { CallLimits } from '../../common/timeouts.js'
-import { Read } from '../../log/log-calls.js'
+import { CALL_LANE, Read } from '../../log/log-calls.js'
 import type { LogWrite } from '../../log/log-calls.js'
 import { LogWrites } from '../../log/log-writes.js'
 import type { Batch, BatchHooks } from '../../log/log-writes.js'
@@ -50,6 +50,39 @@ const ROW_BYTES = 100
 /** From this share of the state's limit on, a batch asks for the reserve at its first attempt. */
 const FULL_SHARE = 0.95
 
+/**
+ * The lane of a worker's writes. A large result also holds up its session's takes, or else results
+ * could pile up in memory.
+ */
+const WORK_LANE = 2
+/**
+ * Any other command is in both lanes. So `update`, `requeue` and `bury` keep their order among the
+ * program's calls, and among the writes of their job.
+ */
+const LANES: Partial<Record<Command[0], number>> = {
+  put: CALL_LANE,
+  putAll: CALL_LANE,
+  replace: CALL_LANE,
+  cancel: CALL_LANE,
+  purge: CALL_LANE,
+  runNow: CALL_LANE,
+  pause: CALL_LANE,
+  resume: CALL_LANE,
+  await: CALL_LANE,
+  remove: CALL_LANE,
+  retry: CALL_LANE,
+  take: WORK_LANE,
+  progress: WORK_LANE,
+  complete: WORK_LANE,
+  fail: WORK_LANE,
+  backOff: WORK_LANE,
+  hasten: WORK_LANE,
+  trim: WORK_LANE,
+  move: WORK_LANE,
+  excuse: WORK_LANE,
+  leave: WORK_LANE,
+}
+
 export type Payload = string | Uint8Array
 
 export class JobWrite implements LogWrite {
@@ -64,6 +97,8 @@ export class JobWrite implements LogWrite {
   withNote: (() => readonly [Command, string]) | undefined
   /** The refusal for which the payload was left out. */
   omittedFor: Refusal | undefined
+  /** True if a call of the program has asked for this command of a worker. */
+  isCalled = false
   /** These two belong to refused-batches.ts. */
   isShortened = false
   wasRefused = false
@@ -79,6 +114,12 @@ export class JobWrite implements LogWrite {
     this.answer = answer
     this.command = command
     this.payload = payload
+  }
+
+  get lanes(): number {
+    const { command } = this
+    const lane = LANES[typeof command === 'function' ? 'take' : command[0]]
+    return lane === undefined || this.isCalled ? CALL_LANE | WORK_LANE : lane
   }
 
   get result(): Promise<Result> {
@@ -135,6 +176,12 @@ export class JobWrites extends LogWrites<JobWrite, Result> {
   readFirst(): void {
     const { last } = this.waiting
     if (last instanceof Read) last.goesFirst = true
+  }
+
+  /** Gives the last write the order of the program's calls. */
+  orderLast(): void {
+    const { last } = this.waiting
+    if (last instanceof JobWrite) last.isCalled = true
   }
 
   submit(command: JobWrite['command'], payload?: Payload, limits: CallLimits = {}): JobWrite {
