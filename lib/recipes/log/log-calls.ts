@@ -23,6 +23,8 @@ export interface LogWrite {
   /** Its large data. Such a call gets a batch of its own too. */
   readonly upload?: Upload | undefined
   readonly lanes: number
+  /** True if it must share the batch of the write before it, as long as one request has room. */
+  readonly isAttached?: boolean | undefined
 }
 
 /** A call that waits until the local copy is up to date. */

@@ -327,7 +327,8 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
     const writes: Write[] = []
     const reads: Read[] = []
     const admit = this.admission()
-    const bytesMax = Math.min(payloadBytesOf(session) - BATCH_BYTES, this.batchBytesMax)
+    const requestBytes = payloadBytesOf(session) - BATCH_BYTES
+    const bytesMax = Math.min(requestBytes, this.batchBytesMax)
     // During an outage a call with a timeout gets a batch of its own, so that the timeout can
     // cancel that batch.
     const isOutage = session.state !== 'connected'
@@ -348,7 +349,8 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
         const isApart =
           (isOutage && (answer.isTimed || (writes[0] ?? reads[0])?.answer.isTimed === true)) ||
           (!(call instanceof Read) && startsBatch(call, writes, reads))
-        if (count === COMMANDS_MAX || ((bytes > bytesMax || isApart) && count > 0)) break
+        const isFull = count >= COMMANDS_MAX || ((bytes > bytesMax || isApart) && count > 0)
+        if (isFull && !(bytes <= requestBytes && joinsBatch(call, writes))) break
         if (call instanceof Read) reads.push(call)
         else if (call.upload === undefined) writes.push(call)
         else if (!call.upload.isSent) this.#setAside(call)
@@ -406,7 +408,7 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
       const upload = calls[0]?.upload
       const isLost = upload?.isLost(error) === true
       if (isLost || (upload && codeOf(error) !== 'OUTCOME_UNKNOWN')) await upload.discard()
-      if (calls[0]?.answer.request?.isAbandoned === true) await this.#awaitAbandoned(error)
+      if (calls[0]?.answer.request?.isAbandoned === true) await this.#awaitAbandoned(calls, error)
       else if (codeOf(error) === 'QUOTA_EXCEEDED' && calls.length > 0) refusal = error
       else if (isLost || (codeOf(error) === 'NO_AUTH' && this.onNoAuth?.(calls) === true))
         return this.sendBatch(batch, usesReserve, onNoSpace)
@@ -426,7 +428,8 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
    * Waits while a timed-out batch is still in flight. Later calls must stay queued here, where a
    * timeout can still cancel them.
    */
-  async #awaitAbandoned(error: unknown): Promise<void> {
+  async #awaitAbandoned(calls: readonly Write[], error: unknown): Promise<void> {
+    for (const { answer } of calls) if (answer.request === undefined) answer.rejectQuietly(error)
     if (codeOf(error) === 'OUTCOME_UNKNOWN')
       await syncAhead(this.log).catch(ignoring('wait for a batch that has timed out', INTERRUPTED))
   }
@@ -462,7 +465,9 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
     const ops = opsOf()
     const sentAt = session.clock.wall()
     const replyTo = this.#copy.expect(batchId)
-    const request = new SharedRequest(calls.map(({ answer }) => answer))
+    // During an outage, attached calls must not keep a timeout from withdrawing the batch.
+    const owners = session.state === 'connected' ? calls : calls.filter(isOwner)
+    const request = new SharedRequest(owners.map(({ answer }) => answer))
     const [created] = await this.writer.commit(ops, opsOf, request).catch((error: unknown) => {
       replyTo(undefined)
       upload?.onRefusal(failedOp(ops, error), error)
@@ -494,6 +499,14 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
       failure,
     )
   }
+}
+
+function joinsBatch(call: LogWrite, writes: readonly LogWrite[]): boolean {
+  return call.isAttached === true && writes.length > 0 && writes[0]!.ops === undefined
+}
+
+function isOwner({ isAttached }: LogWrite, index: number): boolean {
+  return index === 0 || isAttached !== true
 }
 
 function startsBatch(call: LogWrite, writes: readonly LogWrite[], reads: readonly Read[]): boolean {

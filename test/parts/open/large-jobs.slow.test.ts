@@ -2,9 +2,10 @@
 import test from 'ava'
 import { open } from '../../../lib/index.js'
 import type { Job } from '../../../lib/index.js'
+import { simulated } from '../client/simulated.js'
 import { MIB, digestOf, largeZnodesIn, textOf } from '../recipes/log/large-support.js'
 import { oneVoter } from '../recipes/queue/small-state.js'
-import { codeOf } from '../recipes/support.js'
+import { codeOf, reasonOf } from '../recipes/support.js'
 import { withVoters } from './support.js'
 
 const inBoth = withVoters(1)
@@ -85,4 +86,42 @@ test.serial('large results take no more than the share of their queue', async (t
   await world.advance(900)
   t.like(await queue.counts(), { waiting: 0, running: 0 })
   t.true(peakBytes > 4 * MIB && peakBytes < 6 * MIB)
+})
+
+for (const [kind, bytes, others] of [
+  ['fills a batch', 200_000, 0],
+  ['is written in chunks', 2 * MIB, 0],
+  ['is one of a long addAll', 1, 1100],
+  ['is added during an outage', 1, 0],
+] as const) {
+  test.serial(`result beats a faster worker to a job that ${kind}`, async (t) => {
+    const { world, machine, client, other } = await simulated(t, { size: 1 })
+    const queue = (await open({ session: client, timeout: 60_000 })).queue<string>('q')
+    const near = (await open({ session: other })).queue<string>('q')
+    near.work((value) => value.length)
+    await queue.add('', { delay: 600_000 })
+    machine.delayMs = { up: 100, down: 100 }
+    if (kind === 'is added during an outage') {
+      machine.cut()
+      await world.until(() => client.state !== 'connected')
+    }
+    const later = Array.from({ length: others }, () => ({ value: '', id: 'b'.repeat(1000) }))
+    const adding = queue.addAll([{ value: textOf(bytes), id: 'a' }, ...later])
+    t.is((await Promise.all([adding, queue.result('a')]))[1], bytes)
+  })
+}
+
+test.serial('a waiting result lets an add time out without effect in an outage', async (t) => {
+  const { world, machine, client, other } = await simulated(t, { size: 1, sessionTimeout: 30_000 })
+  const queue = (await open({ session: client, onError: () => undefined })).queue<string>('q')
+  await queue.add('')
+  machine.isolate()
+  machine.cut()
+  await world.until(() => client.state !== 'connected')
+  const adding = reasonOf(queue.add('', { id: 'a', timeout: 500 }))
+  const code = codeOf(queue.result('a'))
+  t.like(await adding, { name: 'TimeoutError' })
+  machine.heal()
+  t.is(await code, 'NO_RESULT')
+  t.like(await (await open({ session: other })).queue('q').counts(), { waiting: 1 })
 })

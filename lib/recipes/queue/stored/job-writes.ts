@@ -122,6 +122,11 @@ export class JobWrite implements LogWrite {
     return lane === undefined || this.isCalled ? CALL_LANE | WORK_LANE : lane
   }
 
+  /** A worker could complete a new job before a later batch has marked it as awaited. */
+  get isAttached(): boolean {
+    return typeof this.command !== 'function' && this.command[0] === 'await'
+  }
+
   get result(): Promise<Result> {
     return this.answer.promise as Promise<Result>
   }

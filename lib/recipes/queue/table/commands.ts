@@ -174,7 +174,7 @@ export type StoredCommands = readonly [] | readonly [Header, ...Command[]]
 export type Header = readonly [version: number, segmentBytes: number, large?: LargeRef]
 
 /**
- * In a batch, the JSON of a single command may be large data in the log. Returns the commands with
+ * In a batch, the JSON of the first command may be large data in the log. Returns the commands with
  * that one in place of its reference.
  *
  * @throws TypeError if `readChunks` returns `undefined`.
@@ -187,7 +187,8 @@ export function withLargeCommand(
   if (!isLarge(ref)) return stored
   const chunks = readChunks(ref)
   if (chunks === undefined) throw new TypeError('a chunk of its command was deleted or changed')
-  return [stored[0]!, JSON.parse(Buffer.concat(chunks).toString()) as Command]
+  const command = JSON.parse(Buffer.concat(chunks).toString()) as Command
+  return [stored[0]!, command, ...(stored.slice(2) as Command[])]
 }
 
 export function checkVersion(version: unknown): void {
