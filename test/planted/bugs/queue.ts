@@ -252,7 +252,7 @@ export const QUEUE_CALLS: readonly Bug[] = [
     'a kept result is hidden because a call has waited for it',
     'job.isAwaited = needsNote === true',
     '',
-    111,
+    3,
   ),
   bug(
     'awaited-result-stays',
@@ -294,7 +294,7 @@ export const QUEUE_CALLS: readonly Bug[] = [
     'name-ignored',
     'a worker takes only the jobs of its first name',
     ['table/job-order', 'names.map((name)', 'names.slice(0, 1).map((name)'],
-    seedOf('queue', 78),
+    seedOf('queue', 12),
   ),
   bug(
     'names-unordered',
