@@ -25,6 +25,8 @@ export interface ClientHits {
 interface Settings {
   /** The length of a window in ms. */
   readonly windowMs: number
+  /** The number of allowed hits, or a function that computes it. */
+  readonly limit?: unknown
 }
 
 /**
@@ -76,9 +78,9 @@ export class RateLimitStore {
    * Receives the options of `rateLimit`. express-rate-limit calls it once, when the middleware is
    * created.
    */
-  init({ windowMs }: Settings): void {
+  init({ windowMs, limit }: Settings): void {
     this.#windowMs = windowMs
-    this.#hits.declareWindow(windowMs)
+    this.#hits.declareWindow(windowMs, typeof limit === 'number' ? limit : undefined)
   }
 
   /**

@@ -3,7 +3,7 @@
  * limiters of Express and Fastify expect of a store: they compare the count with a limit of
  * their own, which may differ for each request.
  */
-import { createHash } from 'node:crypto'
+import { storedKeyOf } from '../app/api/hit-key.js'
 import { keepInterval } from '../recipes/limits/one-interval.js'
 import type { Store } from '../recipes/store/store.js'
 import { checkBoolean, checkOptions } from '../app/api/arguments.js'
@@ -30,12 +30,6 @@ export interface Window {
   readonly leftMs: number
 }
 
-/**
- * A key with more UTF-16 code units is shortened with a hash. HTTP clients often choose their keys,
- * so an error for a long key could let them bypass the rate limit.
- */
-const PLAIN_UNITS_MAX = 200
-
 export class Hits {
   readonly #backend: Backend<number>
   /**
@@ -60,6 +54,7 @@ export class Hits {
   readonly #barriers = new Map<string | undefined, Promise<unknown>>()
   /** The windows of the limits that use this object. A second one is a mistake. */
   readonly #windowsMs = new Set<number>()
+  #limit: number | undefined
 
   constructor(
     session: SessionSource,
@@ -71,15 +66,21 @@ export class Hits {
     this.#backend = new Backend(session, path, options, options?.evict ?? true)
   }
 
-  /** Declares the window of a limit. Hits are refused if the path has two in this process. */
-  declareWindow(windowMs: number): void {
+  /**
+   * Declares the window of a limit. Hits are refused if the path has two in this process.
+   *
+   * @param limit The number of allowed hits, if it is the same for all keys. The console shows it.
+   */
+  declareWindow(windowMs: number, limit?: number): void {
+    this.#limit = limit
     this.#windowsMs.add(windowMs)
   }
 
   /** Counts a hit, and resolves with the key's window. */
   add(key: string, windowMs: number): Promise<Window> {
     return this.#backend.write((opened) => {
-      for (const each of this.#windowsMs) keepInterval(opened.session, opened.store.path, each)
+      for (const each of this.#windowsMs)
+        keepInterval(opened.session, opened.store.path, each, this.#limit)
       const storedKey = storedKeyOf(key)
       const add = (): Promise<Window> => this.#add(opened, storedKey, windowMs)
       const barrier = this.#barrierOf(storedKey)
@@ -190,15 +191,4 @@ async function counted<Key, R>(
 function windowOf(store: Store<number>, key: string): Window | undefined {
   const entry = store.entry(key)
   return entry && { count: Math.max(entry.value, 0), leftMs: Math.ceil(entry.ttl) }
-}
-
-/**
- * The libraries pass on any result of a `keyGenerator`, also a number. A hashed key is longer than
- * all plain ones.
- */
-export function storedKeyOf(key: unknown): string {
-  const text = String(key)
-  if (text.length <= PLAIN_UNITS_MAX) return text
-  const hash = createHash('sha256').update(text, 'utf16le').digest('base64url')
-  return text.slice(0, PLAIN_UNITS_MAX) + hash
 }

@@ -9,7 +9,7 @@ import { pointsIn } from '../recipes/store/key-table.js'
 import { SharedKeys } from '../recipes/store/shared-keys.js'
 import { Backend, storeTtlOf } from './backend.js'
 import type { Opened } from './backend.js'
-import { storedKeyOf } from './hits.js'
+import { storedKeyOf } from '../app/api/hit-key.js'
 import type { HitsOptions } from './hits.js'
 import type { SessionSource } from './target.js'
 

@@ -170,7 +170,9 @@ export function admin(from: SharedSource | WithReplica, options: AdminOptions = 
   const member = (service?.session ?? from) as WithReplica
   const token =
     given === undefined && client === undefined ? directoryTokenOf(member.replica) : () => given
-  const pages = client ? clientPages(client, token) : replicaPages(member, { token, write })
+  const pages = client
+    ? clientPages(client, token)
+    : replicaPages(member, { token, write, settingsCheckOf: service?.settingsCheckOf })
   const answerTo = (
     name: string,
     request: IncomingMessage,

@@ -45,6 +45,8 @@ export interface QueueFigures extends QueueExtras {
 export interface Survey {
   readonly figures: QueueFigures
   readonly isPaused: boolean
+  /** The end of a pause with a `duration`, by the leader's wall clock. */
+  readonly pausedUntil: number | undefined
   /** The number of delayed jobs that have failed or crashed. */
   readonly retrying: number
   /** The greatest `changeTimeOf` of the jobs. */
@@ -74,9 +76,15 @@ export async function localTableOf(queue: OpenQueue): Promise<JobTable> {
 /** The counts are those of `counts()`, so they show one moment. */
 export async function surveyQueue(queue: OpenQueue, table: JobTable): Promise<Survey> {
   const { path, copy, log } = queue
+  const completed = table.completed.size - table.awaited.size
   const counts = await countsOf(queue, table)
   const survey = await surveyTable(path, table, copy.now(), (owner) => isGone(log, owner))
-  return { ...survey, figures: { ...survey.figures, counts } }
+  const { oldestAgeMs } = survey.figures
+  return {
+    ...survey,
+    figures: { path, counts, oldestAgeMs, ...(completed > 0 && { completed }) },
+    retrying: Math.min(survey.retrying, counts.delayed),
+  }
 }
 
 /** @param now On the scale of the table's time. */
@@ -105,10 +113,13 @@ export async function surveyTable(
     if (next === undefined || byPlace(job, next) < 0) next = job
   })
   const { completed, ...counts } = tally
+  const { pausedUntil } = table
+  const isPaused = pausedUntil > now
   const oldestAgeMs = oldestAt <= now ? now - oldestAt : undefined
   return {
     figures: { path, counts, oldestAgeMs, ...(completed > 0 && { completed }) },
-    isPaused: table.pausedUntil > now,
+    isPaused,
+    pausedUntil: isPaused && pausedUntil < Infinity ? pausedUntil - table.shiftMs : undefined,
     retrying,
     lastChangeAt,
     next,

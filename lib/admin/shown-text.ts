@@ -31,6 +31,17 @@ export function candidatesOf(text: string): string[] {
   return [...new Set([text, unescaped(text), unquoted(text)])]
 }
 
+/** Like `candidatesOf`, for a field of the console. White space around the text may be a slip. */
+export function typedCandidatesOf(text: string): string[] {
+  return [...new Set([...candidatesOf(text), ...candidatesOf(text.trim() || text)])]
+}
+
+/** Returns a predicate for the names that a filter of the console selects, in any letter case. */
+export function nameMatcher(text: string): (name: string | undefined) => boolean {
+  const names = new Set(typedCandidatesOf(text).map((name) => name.toLowerCase()))
+  return (name) => name !== undefined && names.has(name.toLowerCase())
+}
+
 /**
  * Returns the first candidate for a pasted name, id or key that passes `exists`, or the text itself
  * if none does.

@@ -83,6 +83,11 @@ export class NamedObjects<Options extends object, Value extends object> {
     )
   }
 
+  /** Returns the options of the name's first use; `undefined` if there are none. */
+  firstOptionsOf(name: string): Options | undefined {
+    return (this.#entries.get(name)?.declaration ?? this.#remembered.get(name))?.options
+  }
+
   #declare(name: string, options: Options | undefined): Value {
     if (options === undefined && this.#remembered.hasForgotten) {
       throw badArguments(

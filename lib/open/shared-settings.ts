@@ -9,9 +9,9 @@ import { parentOf } from '../core/protocol/path.js'
 import { badArguments, checkFunction, describe } from '../app/api/arguments.js'
 import { INTERRUPTED, ignoring } from '../app/api/ignored-errors.js'
 import { checkUpdateResult } from '../app/api/update-result.js'
-import { decodeValue, encodeValue } from '../app/api/value-text.js'
+import { copyValue, decodeValue, decodeZnodeValue, encodeValue } from '../app/api/value-text.js'
 import type { Coordinator } from '../app/session/coordinator.js'
-import type { ErrorContext } from '../app/session/service.js'
+import type { ErrorContext, SettingsCheck } from '../app/session/service.js'
 import { namedPath } from '../recipes/common/named-paths.js'
 import { peekStat } from '../recipes/common/reads.js'
 import { abortable } from '../recipes/common/requests.js'
@@ -29,7 +29,7 @@ import type { Running } from './background.js'
 import { checkInitialFields, filled } from '../recipes/state/initial-fields.js'
 import type { Check, Created } from './named-objects.js'
 import type { OpenService } from './open-service.js'
-import { asStored, schemaOf } from '../recipes/state/validation.js'
+import { asStored, schemaOf, validated } from '../recipes/state/validation.js'
 import type { ValidateOptions, Validator } from '../recipes/state/validation.js'
 
 /** The options of {@link Shared.settings}: the initial value, and validation. */
@@ -128,9 +128,7 @@ export class SharedSettings<T = unknown, Input = T> {
     const validate = (value: unknown): Checked<T> => {
       if (value instanceof Checked) return value as Checked<T>
       const isEmpty = value === null && session.local.existsSync(path)?.dataLength === 0
-      if (isEmpty) return initial
-      const whole = filled(value, decodeValue(initial.text), check)
-      return whole ? new Checked(whole.value, check, Infinity) : new Checked(value, check)
+      return isEmpty ? initial : checkStored(value, decodeValue(initial.text), check)
     }
     const options: InternalConfigOptions<Checked<T>> = {
       initial,
@@ -318,6 +316,25 @@ export class SharedSettings<T = unknown, Input = T> {
     checkInitialFields(this.path, whole, decodeValue(initial.text), check)
     return checked
   }
+}
+
+/** Checks a stored value, which gets the fields of the initial value that it lacks. */
+function checkStored<T>(value: unknown, initial: unknown, check: Check<T>): Checked<T> {
+  const whole = filled(value, initial, check)
+  return whole ? new Checked(whole.value, check, Infinity) : new Checked(value, check)
+}
+
+/** Lets the console check data before it is written. */
+export function settingsCheckOf(
+  name: string,
+  { initial, validate }: Partial<SettingsOptions<unknown>>,
+): SettingsCheck {
+  const check = (data: string): void => {
+    if (data === '') return
+    const value = decodeZnodeValue(namedPath('settings', name), data)
+    checkStored(value, copyValue(initial, Infinity), (one) => validated(validate, one)).copy()
+  }
+  return { hasValidator: validate !== undefined, check }
 }
 
 function isDeleted(fault: unknown): boolean {

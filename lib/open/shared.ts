@@ -38,7 +38,7 @@ import { SharedLimit } from './shared-limit.js'
 import type { SharedLimitOptions } from './shared-limit.js'
 import { withLock } from './shared-lock.js'
 import { SharedQueue } from './shared-queue.js'
-import { SharedSettings } from './shared-settings.js'
+import { SharedSettings, settingsCheckOf } from './shared-settings.js'
 import type { SettingsOptions } from './shared-settings.js'
 import { SharedStore } from './shared-store.js'
 import type { SharedStoreOptions } from './shared-store.js'
@@ -118,6 +118,10 @@ export class Shared<S extends Coordinator = Coordinator> {
     this.#settings = new NamedObjects(SETTINGS_OPTIONS, (name, options, check) =>
       SharedSettings.make(service, name, options ?? {}, check),
     )
+    service.settingsCheckOf = (name) => {
+      const options = this.#settings.firstOptionsOf(name)
+      return options && settingsCheckOf(name, options)
+    }
   }
 
   /**

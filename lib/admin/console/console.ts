@@ -7,6 +7,7 @@
 import type { IncomingMessage } from 'node:http'
 import { codeOf, isError } from '../../core/base/kind.js'
 import { badArguments } from '../../app/api/arguments.js'
+import type { Service } from '../../app/session/service.js'
 import type { ReplicaHandle } from '../../app/session/session.js'
 import { Session } from '../../app/session/session.js'
 import { json, warnOfFailure } from '../answer.js'
@@ -37,18 +38,24 @@ import {
 } from './recipe-writes.js'
 import { SEARCH_PARAMETERS, searchReport } from './search-report.js'
 import { SESSION_PARAMETERS, sessionsReport } from './session-report.js'
+import { SettingsChecks } from './settings-check.js'
 import { writeZnode } from './znode-writes.js'
 import { ZNODE_PARAMETERS, znodeReport } from './znode-report.js'
 
 export interface ConsoleOptions {
   readonly token: Token
   readonly write: boolean
+  readonly settingsCheckOf?: Service['settingsCheckOf'] | undefined
 }
 
 const READS = ['GET', 'HEAD']
 const ZNODE = '/api/znode'
 
-type Write = (session: Session, request: IncomingMessage) => Promise<Answer>
+type Write = (
+  session: Session,
+  request: IncomingMessage,
+  settings: SettingsChecks,
+) => Promise<Answer>
 
 const WRITES: ReadonlyMap<string, readonly [methods: readonly string[], write: Write]> = new Map([
   [ZNODE, [['POST', 'PUT', 'DELETE'], writeZnode]],
@@ -82,6 +89,7 @@ export class Console {
   readonly #options: ConsoleOptions
   readonly #directory: Directory
   readonly #history: History
+  readonly #settings: SettingsChecks
   readonly #session: ConsoleSession | undefined
 
   /** @param from The session through which the console reads and writes. */
@@ -95,6 +103,7 @@ export class Console {
     this.#options = options
     this.#directory = directory
     this.#history = new History(from.replica, directory)
+    this.#settings = new SettingsChecks(options.settingsCheckOf)
   }
 
   close(): void {
@@ -120,7 +129,10 @@ export class Console {
     if (write === undefined || !methods.includes(request.method ?? '')) {
       return read && answerOrError(() => read(request.url ?? ''))
     }
-    return refusedWrite(request) ?? answerOrError(async () => write(await this.#current(), request))
+    return (
+      refusedWrite(request) ??
+      answerOrError(async () => write(await this.#current(), request, this.#settings))
+    )
   }
 
   readonly #reads: Readonly<Record<string, (url: string) => Promise<Answer> | Answer>> = {
@@ -129,14 +141,17 @@ export class Console {
       const after = query.integer('after', 0, 0, Number.MAX_SAFE_INTEGER)
       return json(this.#history.since(after))
     },
-    [ZNODE]: this.#reporting(ZNODE_PARAMETERS, znodeReport),
+    [ZNODE]: this.#reporting(ZNODE_PARAMETERS, (session, query) =>
+      znodeReport(session, query, this.#settings),
+    ),
     '/api/data': async (url) => {
       const session = await this.#current()
       const { data } = session.getDataSync(new Query(url, ['path']).required('path'))
       const headers = { 'content-disposition': 'attachment; filename="data"' }
       return { status: 200, type: 'application/octet-stream', body: data, headers }
     },
-    '/api/members': async () => json(await membersReport(this.#from.replica, this.#directory)),
+    '/api/members': async () =>
+      json(await membersReport(this.#from.replica, this.#directory, this.#history.seenAt)),
     '/api/sessions': async (url) => {
       const query = new Query(url, SESSION_PARAMETERS)
       const processes = await this.#processes()

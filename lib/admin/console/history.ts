@@ -9,6 +9,7 @@ import { clearInterval, performance, setInterval, wallMs } from '../../shell/tim
 import type { Timer } from '../../shell/time/real-time.js'
 import { hostsLeader } from '../directory.js'
 import type { Directory } from '../directory.js'
+import { sessionMembersOf } from './processes.js'
 
 const INTERVAL_MS = 2000
 const SAMPLES_MAX = 150
@@ -46,6 +47,8 @@ interface Positions {
 }
 
 export class History {
+  /** When each member was last seen with a session or a link, within the time of the samples. */
+  readonly seenAt: Map<number, number> = new Map()
   readonly #replica: ReplicaHandle
   readonly #directory: Directory
   readonly #timer: Timer
@@ -89,7 +92,16 @@ export class History {
     else this.#sample(own)
   }
 
+  #see(peers: Status['peers']): void {
+    const now = wallMs()
+    const linked = peers.flatMap(({ id, connected }) => (connected ? id : []))
+    for (const id of [...linked, ...sessionMembersOf(this.#replica)]) this.seenAt.set(id, now)
+    for (const [id, at] of this.seenAt)
+      if (now - at > INTERVAL_MS * SAMPLES_MAX) this.seenAt.delete(id)
+  }
+
   #sample({ lastZxid: applied, peers, established }: Status): void {
+    this.#see(peers)
     const acked = new Map(
       peers.flatMap(({ id, acked: to }) => (to === undefined ? [] : [[id, to]])),
     )

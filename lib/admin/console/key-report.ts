@@ -3,11 +3,13 @@
  * keys, because they may be secrets.
  */
 import type { Session } from '../../app/session/session.js'
-import { ANY_RATE, RateLimiter, usedPointsOf } from '../../recipes/limits/rate-limiter.js'
+import { knownRateOf } from '../../recipes/limits/one-interval.js'
+import type { Rate } from '../../recipes/limits/one-interval.js'
 import { listLogZnodes } from '../../recipes/log/log-znodes.js'
 import type { LogRef } from '../../recipes/log/log-znodes.js'
 import { Store } from '../../recipes/store/store.js'
-import { storedTextOf } from '../shown-text.js'
+import { findUsage, openLimit } from '../limit-keys.js'
+import { typedCandidatesOf } from '../shown-text.js'
 import { valueFieldsOf } from '../shown-value.js'
 import type { ValueFields } from '../shown-value.js'
 import type { Query } from './query.js'
@@ -26,7 +28,7 @@ export async function storeKeyReport(session: Session, query: Query): Promise<St
   const store = new Store(session, path)
   try {
     await store.ready({ timeout: WAIT_MS })
-    const entry = store.entry(await storedTextOf(key, (candidate) => store.has(candidate)))
+    const entry = store.entry(typedCandidatesOf(key).find((one) => store.has(one)) ?? key)
     if (entry === undefined) return { isFound: false }
     const { value, ttl } = entry
     return {
@@ -39,36 +41,22 @@ export async function storeKeyReport(session: Session, query: Query): Promise<St
   }
 }
 
-export async function limitKeyReport(
-  session: Session,
-  query: Query,
-): Promise<{ readonly points: number | 'blocked'; readonly expiresAt?: number }> {
-  const [path, key] = [query.required('path'), query.required('key')]
-  const limiter = await limiterAt(session, path)?.ready({ timeout: WAIT_MS })
-  const found = limiter?.peek(await limitKeyOf(limiter, key))
-  if (found === undefined || found.remaining === ANY_RATE.limit) return { points: 0 }
-  return {
-    points: usedPointsOf(found),
-    expiresAt: session.clock.wall() + found.resetAfter,
-  }
+/** The rate is missing unless this process has used the limit. */
+export interface LimitKeyReport extends Partial<Rate> {
+  readonly points: number | 'blocked'
+  /** These two are missing if the key has used no points. */
+  readonly key?: string
+  readonly expiresAt?: number
 }
 
-/**
- * Returns the stored key that a pasted key stands for (../shown-text.ts): the first candidate that
- * has used points.
- */
-export function limitKeyOf(limiter: RateLimiter, shown: string): Promise<string> {
-  return storedTextOf(shown, (key) => limiter.peek(key).remaining < ANY_RATE.limit)
-}
-
-/**
- * @returns `undefined` if no rate limiter has keys at that path, so that a mistyped path creates no
- *   znodes.
- */
-export function limiterAt(session: Session, path: string): RateLimiter | undefined {
-  return hasKeys({ session, path, kind: 'limits' })
-    ? new RateLimiter(session, path, ANY_RATE)
-    : undefined
+export async function limitKeyReport(session: Session, query: Query): Promise<LimitKeyReport> {
+  const [path, typed] = [query.required('path'), query.required('key')]
+  const limit = await openLimit(session, path, { timeout: WAIT_MS })
+  const rate = knownRateOf(session, path)
+  const usage = limit && findUsage(limit, typedCandidatesOf(typed))
+  if (usage === undefined || usage.used === 0) return { points: 0, ...rate }
+  const { key, used: points, resetAfterMs } = usage
+  return { points, key, expiresAt: session.clock.wall() + resetAfterMs, ...rate }
 }
 
 function hasKeys(place: LogRef): boolean {

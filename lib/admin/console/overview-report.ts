@@ -12,6 +12,7 @@ import { TreeQueues } from '../tree-queues.js'
 import { visibilityFor } from '../visibility.js'
 import { OWN_STATE_SHARE } from '../../recipes/store/key-capacity.js'
 import { READ_REFUSED, ignore } from '../../app/api/ignored-errors.js'
+import { isHitStore } from './hit-stores.js'
 import type { Query } from './query.js'
 import { healthOf } from './queue-health.js'
 import type { QueueHealth } from './queue-health.js'
@@ -90,7 +91,7 @@ interface Scan {
 type Described<T> = readonly [fields: T, ...problems: (Problem | false)[]] | undefined
 
 export async function overviewReport(session: Session, query: Query): Promise<OverviewReport> {
-  const fitsFilter = pathMatcher(query.text('filter') ?? '', 'any')
+  const fitsFilter = pathMatcher(query.text('filter') ?? '')
   // This call throws if the session has ended.
   session.existsSync('/')
   const { znodes } = wholeState(session.replica)
@@ -189,6 +190,11 @@ async function scan(session: Session, queues: TreeQueues): Promise<Scan> {
     if (keys.role === 'head' || keys.role === 'part')
       sizes.checkpoints.set(keys.position, (sizes.checkpoints.get(keys.position) ?? 0) + dataLength)
   })
+  for (const [path, sizes] of found.store) {
+    if (!(await isHitStore(session, path))) continue
+    found.store.delete(path)
+    if (!found.limits.has(path)) found.limits.set(path, sizes)
+  }
   // The znode of a worker names its queue, and is not below that queue.
   await inSlices(queues.paths, (path) => {
     if (visibility.isListed(path)) found.queues.add(path)

@@ -18,17 +18,20 @@ const SCRIPTS = [
   'members',
   'overview',
   'plot',
+  'pointer',
   'queue',
   'queue-items',
   'queue-parts',
   'queue-schedules',
   'recipe-cards',
   'recipes',
+  'result',
   'search',
   'sessions',
   'words',
   'znode',
   'znode-data',
+  'znode-dialogs',
 ]
 
 /** The files by the path that a browser requests. */

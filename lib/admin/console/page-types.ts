@@ -5,7 +5,7 @@
 import type { StatusReport } from '../replica-pages.js'
 import type { DeletionReport } from './deletion-report.js'
 import type { History } from './history.js'
-import type { StoreKeyReport, limitKeyReport } from './key-report.js'
+import type { LimitKeyReport, StoreKeyReport } from './key-report.js'
 import type { MembersReport } from './member-report.js'
 import type { OverviewReport } from './overview-report.js'
 import type { QueueReport } from './queue-report.js'
@@ -34,7 +34,7 @@ export interface Reads {
   status: Json<StatusReport>
   'api/deletion': WithAccess<DeletionReport>
   'api/history': Json<ReturnType<History['since']>>
-  'api/limit': WithAccess<Awaited<ReturnType<typeof limitKeyReport>>>
+  'api/limit': WithAccess<LimitKeyReport>
   'api/members': Json<MembersReport>
   'api/overview': WithAccess<OverviewReport>
   'api/progress': WithAccess<ReturnType<typeof progressOf>>

@@ -7,6 +7,7 @@ import { hostname } from 'node:os'
 import { CONFIG_PATH, votersIn } from '../../core/protocol/voter-list.js'
 import type { DirectoryMember } from '../../app/tools/directory-members.js'
 import type { ReplicaHandle } from '../../app/session/session.js'
+import { viewOf } from '../../app/view/gateway-sessions.js'
 import { wholeState } from '../../app/view/whole-state.js'
 import type { WholeState } from '../../app/view/whole-state.js'
 import type { Directory } from '../directory.js'
@@ -31,6 +32,14 @@ export interface OwnerReport extends ProcessReport {
   readonly member?: number
   /** Set for the client of a gateway. `pid` and `host` are then those of the gateway. */
   readonly isRemote?: boolean
+}
+
+/** Returns the members whose processes have a session. A gateway's clients can outlive it. */
+export function sessionMembersOf(replica: ReplicaHandle): Set<number> {
+  const ids = new Set<number>()
+  for (const { origin, isRemote } of viewOf(replica)?.localState.tree.sessions.values() ?? [])
+    if (!isRemote) ids.add(origin.replica)
+  return ids
 }
 
 export class Processes {

@@ -22,6 +22,8 @@ const OBSERVATIONS_MAX = 10_000
 
 export interface QueueHealth extends QueueFigures {
   readonly isPaused: boolean
+  /** The end of a pause with a `duration`, in ms since 1970. */
+  readonly pausedUntil?: number | undefined
   readonly lacksWorker: boolean
   /** The number of delayed items that have an error. */
   readonly retrying: number
@@ -42,7 +44,7 @@ interface Observation {
 const observations = new WeakMap<Session, Map<string, Observation>>()
 
 export function healthOf(session: Session, survey: Survey): QueueHealth {
-  const { figures, isPaused, retrying, isBusy, availableMs } = survey
+  const { figures, isPaused, pausedUntil, retrying, isBusy, availableMs } = survey
   const known = observations.get(session) ?? new Map<string, Observation>()
   if (known.size > OBSERVATIONS_MAX) known.clear()
   observations.set(session, known)
@@ -57,5 +59,5 @@ export function healthOf(session: Session, survey: Survey): QueueHealth {
     movedAt = last.next === next ? last.movedAt : at
   known.set(figures.path, { at, next, movedAt })
   const lacksWorker = job !== undefined && Math.min(availableMs, at - movedAt) >= NO_WORKER_AFTER_MS
-  return { ...figures, isPaused, lacksWorker, retrying }
+  return { ...figures, isPaused, pausedUntil, lacksWorker, retrying }
 }

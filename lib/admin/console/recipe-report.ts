@@ -113,7 +113,7 @@ export async function recipesReport(
   processes: Processes,
 ): Promise<RecipesReport> {
   const path = query.text('path')
-  const fitsFilter = pathMatcher(query.text('filter') ?? '', 'exact')
+  const fitsFilter = pathMatcher(query.text('filter') ?? '')
   const kind = query.text('kind')
   const contendedOnly = query.integer('contended', 0, 0, 1) === 1
   const withAll = query.integer('all', 0, 0, 1) === 1 || kind !== undefined

@@ -17,9 +17,10 @@ import type { Command } from '../../recipes/queue/table/commands.js'
 import { freeIfOrphan } from '../../recipes/queue/working/owners.js'
 import { json } from '../answer.js'
 import type { Answer } from '../answer.js'
+import { findUsage, openLimit } from '../limit-keys.js'
 import { localTableOf } from '../queue-figures.js'
+import { candidatesOf } from '../shown-text.js'
 import { chosenJobs, shownErrorsOf } from './deletion-report.js'
-import { limitKeyOf, limiterAt } from './key-report.js'
 import { Query } from './query.js'
 import { forEachError, openQueue } from './queue-jobs.js'
 import { WAIT_MS, withWriteTimeout } from './znode-writes.js'
@@ -151,8 +152,8 @@ export async function resetLimit(session: Session, { url = '' }: IncomingMessage
   const query = new Query(url, ['path', 'key'])
   const [path, key] = [query.required('path'), query.required('key')]
   await withWriteTimeout(async (signal) => {
-    const limiter = limiterAt(session, path)
-    await limiter?.reset(await limitKeyOf(limiter, key), { signal })
+    const limit = await openLimit(session, path, { signal })
+    await limit?.reset(findUsage(limit, candidatesOf(key)).key, { signal })
   })
   return json({ path })
 }

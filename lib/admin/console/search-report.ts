@@ -22,7 +22,7 @@ import { Smallest } from './smallest.js'
 import { dataPattern, pathMatcher } from './text-match.js'
 import { compareText } from './znode-report.js'
 
-export const SEARCH_PARAMETERS: readonly string[] = ['text', 'limit']
+export const SEARCH_PARAMETERS: readonly string[] = ['text', 'after', 'limit']
 
 const MATCHES_DEFAULT = 100
 const MATCHES_MAX = 1000
@@ -46,8 +46,10 @@ export interface Match {
 
 export interface SearchReport {
   readonly total: number
-  /** The first matches, ascending by path. */
+  /** One page of the matches, ascending by path. */
   readonly matches: readonly Match[]
+  /** The value of the parameter `after` for the next page. Missing on the last page. */
+  readonly next?: string | undefined
 }
 
 /** @throws TypeError (`BAD_ARGUMENTS`) for an invalid parameter. */
@@ -56,19 +58,20 @@ export async function searchReport(session: Session, query: Query): Promise<Sear
   if (text === '' || text.length > TEXT_LENGTH_MAX) {
     throw badArguments(`the parameter 'text' must have 1 to ${TEXT_LENGTH_MAX} characters`)
   }
-  const [pattern, isInPath] = [dataPattern(text), pathMatcher(text, 'any')]
+  const [pattern, isInPath] = [dataPattern(text), pathMatcher(text)]
   const starred = text.includes('*') ? oneLine(unescaped(text)).trim() : undefined
   const limit = query.integer('limit', MATCHES_DEFAULT, 1, MATCHES_MAX)
+  const after = query.text('after') ?? ''
   // This call throws if the session has ended.
   session.existsSync('/')
-  const first = new Smallest<Match>(limit, (left, right) => compareText(left.path, right.path))
+  const first = new Smallest<Match>(limit + 1, (left, right) => compareText(left.path, right.path))
   const visibility = visibilityFor(session)
   const { znodes } = wholeState(session.replica)
   const queues = new Set<string>()
   let total = 0
   const add = (match: Match): void => {
     total += 1
-    first.add(match)
+    if (match.path > after) first.add(match)
   }
   // A znode may hold a megabyte, so the elapsed time is checked after every four znodes.
   await inSlices(
@@ -91,7 +94,9 @@ export async function searchReport(session: Session, query: Query): Promise<Sear
     )
   }
   await inSlices(queues, searchQueue, 1)
-  return { total, matches: first.all() }
+  const found = first.all()
+  const matches = found.slice(0, limit)
+  return { total, matches, next: found.length > limit ? matches.at(-1)!.path : undefined }
 }
 
 /** @param starred Lists of errors show `*` in place of ids (../error-pattern.ts). */
@@ -118,9 +123,7 @@ async function searchJobs(
       if (excerpt !== undefined) return excerpt
     }
     if (starred === undefined || error === undefined) return undefined
-    return fitsPattern(oneLine(error).trim(), starred, undefined, String)
-      ? ['', error, '']
-      : undefined
+    return fitsPattern(oneLine(error).trim(), starred, String) ? ['', error, ''] : undefined
   }
   const { jobs } = await localTableOf(queue)
   await inPages(

@@ -2,7 +2,7 @@
 import type { Session } from '../../app/session/session.js'
 import { fetchSchedules } from '../../recipes/queue/schedules/schedule-calls.js'
 import type { QueueSchedule } from '../../recipes/queue/schedules/schedule-options.js'
-import { candidatesOf } from '../shown-text.js'
+import { nameMatcher, typedCandidatesOf } from '../shown-text.js'
 import { payloadIn } from './recipe-details.js'
 import type { Payload } from './recipe-details.js'
 
@@ -25,12 +25,12 @@ export async function findSchedules(
 ): Promise<QueueSchedule[]> {
   const all = await fetchSchedules(session, queue)
   if (id === undefined) {
-    const names = jobName === undefined ? undefined : candidatesOf(jobName)
+    const isNamed = jobName === undefined ? undefined : nameMatcher(jobName)
     return all
-      .filter((one) => names?.some((name) => name === one.name) ?? true)
+      .filter((one) => isNamed?.(one.name) ?? true)
       .sort((a, b) => a.nextAt.getTime() - b.nextAt.getTime())
   }
-  return candidatesOf(id)
+  return typedCandidatesOf(id)
     .flatMap((text) => all.filter((one) => one.id === text))
     .slice(0, 1)
 }

@@ -9,6 +9,7 @@ import type { QueuePart } from '../queue-paths.js'
 import { Smallest } from './smallest.js'
 import { pathMatcher } from './text-match.js'
 import type { Query } from './query.js'
+import type { SettingsChecks } from './settings-check.js'
 
 export const ZNODE_PARAMETERS: readonly string[] = ['path', 'after', 'filter', 'limit']
 
@@ -47,6 +48,8 @@ export interface ZnodeReport {
   readonly isContainer?: boolean
   /** Set if a queue keeps its jobs in this znode. */
   readonly queuePart?: QueuePart
+  /** Set for the znode of `shared.settings`: true if this process has their `validate`. */
+  readonly isValidated?: boolean | undefined
   /** Missing while there is no leader. */
   readonly acl?: Acl | undefined
   readonly data: DataReport
@@ -64,7 +67,11 @@ export interface ZnodeReport {
  * @throws ZooKeeperError with another code if the session cannot read, for example because it has
  *   ended.
  */
-export async function znodeReport(session: Session, query: Query): Promise<ZnodeReport> {
+export async function znodeReport(
+  session: Session,
+  query: Query,
+  settings: SettingsChecks,
+): Promise<ZnodeReport> {
   const path = query.text('path') ?? '/'
   const limit = query.integer('limit', CHILDREN_DEFAULT, 1, CHILDREN_MAX)
   const acl = await aclOf(session, path)
@@ -84,6 +91,7 @@ export async function znodeReport(session: Session, query: Query): Promise<Znode
     ...(retention > KEPT && { ttl: retention }),
     ...(retention === CONTAINER && { isContainer: true }),
     ...partField(session, path),
+    isValidated: settings.isValidated(path),
     acl,
     data: dataReport(data),
     children: shown.map((name) => childReport(session, path, name)),
@@ -119,7 +127,7 @@ function select(
   max: number,
 ): { readonly names: readonly string[]; readonly matching: number } {
   const first = new Smallest<string>(max, compareText)
-  const isWanted = pathMatcher(filter, 'exact')
+  const isWanted = pathMatcher(filter)
   let matching = 0
   for (const name of children) {
     if (!isWanted(name)) continue

@@ -2,12 +2,14 @@
 import type { IncomingMessage } from 'node:http'
 import { abortable } from '../../recipes/common/requests.js'
 import { argumentError, badArguments } from '../../app/api/arguments.js'
+import { checkSameZnode, op } from '../../app/api/op.js'
 import { outcomeUnknown } from '../../app/api/refusal.js'
 import type { Session } from '../../app/session/session.js'
 import { timeoutSignal } from '../../shell/time/real-time.js'
 import { json } from '../answer.js'
 import type { Answer } from '../answer.js'
 import { Query } from './query.js'
+import type { SettingsChecks } from './settings-check.js'
 
 /** The greatest size of a znode's data. */
 const DATA_BYTES_MAX = 1024 * 1024
@@ -18,7 +20,7 @@ const ANY = -1
 
 /**
  * POST creates a znode, PUT sets its data, and DELETE deletes it. The body of the request is the
- * new data.
+ * new data. A version starts again in a new znode, so only `czxid` tells which znode is meant.
  *
  * @throws TypeError (`BAD_ARGUMENTS`) if a parameter is invalid, or a body parser has consumed the
  *   body.
@@ -26,23 +28,32 @@ const ANY = -1
  * @throws ZooKeeperError if the write fails. After `OUTCOME_UNKNOWN`, the write may still take
  *   effect.
  */
-export async function writeZnode(session: Session, request: IncomingMessage): Promise<Answer> {
+export async function writeZnode(
+  session: Session,
+  request: IncomingMessage,
+  settings: SettingsChecks,
+): Promise<Answer> {
   const { method, url = '' } = request
-  const query = new Query(url, method === 'POST' ? ['path'] : ['path', 'version'])
+  const query = new Query(url, method === 'POST' ? ['path'] : ['path', 'version', 'czxid'])
   const path = query.required('path')
   const options = { signal: timeoutSignal(WAIT_MS) }
+  const checkedBody = async (): Promise<Uint8Array> => {
+    const data = await bodyOf(request)
+    settings.check(path, data)
+    return data
+  }
   if (method === 'POST') {
-    const made = await session.create(path, await bodyOf(request), { ...options, stat: true })
+    const made = await session.create(path, await checkedBody(), { ...options, stat: true })
     return json(made, 201)
   }
   query.required('version')
   const version = query.integer('version', ANY, ANY, Number.MAX_SAFE_INTEGER)
-  if (method === 'PUT') {
-    const stat = await session.setData(path, await bodyOf(request), version, options)
-    return json({ path, stat })
-  }
-  await session.delete(path, version, options)
-  return json({ path })
+  const czxid = query.integer('czxid', ANY, 0, Number.MAX_SAFE_INTEGER)
+  const checks = czxid === ANY ? [] : [checkSameZnode(path, czxid)]
+  const change =
+    method === 'PUT' ? op.setData(path, await checkedBody(), version) : op.delete(path, version)
+  const result = (await session.multi([...checks, change], options)).at(-1)
+  return json({ path, stat: result?.kind === 'setData' ? result.stat : undefined })
 }
 
 /**

@@ -16,6 +16,11 @@ const BASE =
   globalThis.location === undefined ? '' : new URL('.', location.origin + location.pathname).href
 /** The statuses with which a proxy says that the server has not answered. */
 const NO_ANSWER = new Set([502, 503, 504])
+/** The server waits for the ensemble for 10 s, so its own error comes before this timeout. */
+const TIMEOUT_MS = 15_000
+/** For the requests that read or change all jobs of a queue, or all data. */
+const LONG_TIMEOUT_MS = 120_000
+const LONG = /^api\/(?:search|deletion|queue\?.*&action=(?:retryAll|clear))\b/
 
 /**
  * The error of a failed request. `status` is the HTTP status, or 0 if the server has not answered.
@@ -54,8 +59,7 @@ export function hasToken() {
  * @throws {Refusal} if the request fails.
  */
 export async function read(path, parameters = {}) {
-  const response = await ask(path, parameters)
-  return response.json()
+  return ask(path, parameters, {}, (response) => response.json())
 }
 
 /**
@@ -65,8 +69,7 @@ export async function read(path, parameters = {}) {
  * @throws {Refusal} if the request fails.
  */
 export async function readData(path) {
-  const response = await ask('api/data', { path })
-  return new Uint8Array(await response.arrayBuffer())
+  return new Uint8Array(await ask('api/data', { path }, {}, (response) => response.arrayBuffer()))
 }
 
 /**
@@ -80,29 +83,38 @@ export async function readData(path) {
  */
 export async function write(method, path, parameters, data) {
   const headers = { 'x-vivarium-write': '1', 'content-type': 'application/octet-stream' }
-  const response = await ask(path, parameters, { method, headers, body: data ?? null })
-  return response.json()
+  const request = { method, headers, body: data ?? null }
+  return ask(path, parameters, request, (response) => response.json())
 }
 
 /**
+ * @template Body
  * @param {string} path
  * @param {Query} parameters
  * @param {Omit<RequestInit, 'headers'> & { headers?: Record<string, string> }} request
+ * @param {(response: Response) => Promise<Body>} readBody
  */
-async function ask(path, parameters, { headers = {}, ...request } = {}) {
+async function ask(path, parameters, { headers = {}, ...request }, readBody) {
   // An empty filter is left out, but a write may name something whose id is empty.
   const given = Object.entries(parameters).filter(
     ([, value]) => value !== undefined && (value !== '' || request.method !== undefined),
   )
   const query = new URLSearchParams(given.map(([name, value]) => [name, String(value)])).toString()
-  const url = `${BASE}${path}${query === '' ? '' : '?'}${query}`
+  const url = query === '' ? path : `${path}?${query}`
   // `Authorization` is left to the browser, which puts the password of a proxy there.
   const withToken = { ...headers, 'x-vivarium-token': tokenToSend() }
-  const response = await fetch(url, { ...request, headers: withToken }).catch(() => {
-    throw noAnswer('UNREACHABLE', 'This server does not answer.', request)
-  })
-  if (response.ok) return response
-  throw await refusalOf(response, request)
+  const timeoutMs = LONG.test(url) ? LONG_TIMEOUT_MS : TIMEOUT_MS
+  const signal = AbortSignal.timeout(timeoutMs)
+  try {
+    const response = await fetch(BASE + url, { ...request, headers: withToken, signal })
+    if (response.ok) return await readBody(response)
+    throw await refusalOf(response, request)
+  } catch (error) {
+    if (error instanceof Refusal) throw error
+    throw signal.aborted
+      ? noAnswer('TIMED_OUT', `This server has not answered in ${timeoutMs / 1000} s.`, request)
+      : noAnswer('UNREACHABLE', 'This server does not answer.', request)
+  }
 }
 
 function tokenToSend() {
@@ -143,7 +155,7 @@ async function refusalOf(response, request) {
   if (typeof error === 'string') return new Refusal(status, error, message)
   const answer = `${status} ${statusText}`.trim()
   if (NO_ANSWER.has(status)) {
-    const code = status === 504 ? 'PROXY_TIMEOUT' : 'UNREACHABLE'
+    const code = status === 504 ? 'TIMED_OUT' : 'UNREACHABLE'
     return noAnswer(code, `The proxy got no answer from this server (${answer}).`, request)
   }
   // The console sends no errors in HTML, so such a page is from a proxy or from the application.

@@ -8,6 +8,7 @@
 /** @typedef {((event: never) => void) | ((event: never) => Promise<unknown>)} Listener */
 /** @typedef {Record<string, string | number | boolean | undefined | Listener>} Properties */
 
+const FOCUSABLE = 'a, button, input, summary, pre'
 const SVG = 'http://www.w3.org/2000/svg'
 /**
  * Unicode's bidirectional control characters. They are invisible, and reorder the text that follows
@@ -74,19 +75,40 @@ export function partsOf(container, selector) {
 }
 
 /**
- * Replaces the children. If the focus was inside, it moves to the new element with the same
- * `data-key`.
+ * Replaces the children. The focus, and the position of a scrolled text, move to the new element
+ * with the same key.
  *
  * @param {Element} container
  * @param {...Child} children
  */
 export function replace(container, ...children) {
-  const activeElement = /** @type {HTMLElement} */ (document.activeElement)
-  const key = container.contains(activeElement) ? activeElement.dataset.key : undefined
+  /** @param {string} key */
+  const withKey = (key) => partsOf(container, FOCUSABLE).filter((one) => keyOf(one) === key)
+  const kept = partsOf(container, FOCUSABLE)
+    .filter((one) => one === document.activeElement || one.scrollTop + one.scrollLeft > 0)
+    .map((one) => ({
+      key: keyOf(one),
+      index: withKey(keyOf(one)).indexOf(one),
+      hasFocus: one === document.activeElement,
+      position: { top: one.scrollTop, left: one.scrollLeft },
+    }))
   container.replaceChildren(...nodesOf(children))
-  if (key === undefined) return
-  const same = partsOf(container, '[data-key]').find(({ dataset }) => dataset.key === key)
-  same?.focus({ preventScroll: true })
+  for (const { key, index, hasFocus, position } of kept) {
+    const same = withKey(key).at(index)
+    same?.scrollTo(position)
+    if (hasFocus) same?.focus({ preventScroll: true })
+  }
+}
+
+/**
+ * Returns what identifies an element in the next rendering too.
+ *
+ * @param {HTMLElement} one
+ */
+export function keyOf(one) {
+  return (
+    one.dataset.key ?? one.getAttribute('href') ?? one.getAttribute('aria-label') ?? one.tagName
+  )
 }
 
 /**
@@ -125,6 +147,11 @@ export function znodeLink(path, text = path) {
 export function sessionLink(id) {
   const href = address('sessions', { id })
   return element('a', { href, class: 'number', 'data-key': `session ${id}` }, String(id))
+}
+
+/** @param {number} member */
+export function memberLink(member) {
+  return element('a', { href: address('ensemble', { member }) }, `member ${member}`)
 }
 
 /**

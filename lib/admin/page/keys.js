@@ -6,10 +6,11 @@ import { nameOf } from './actions.js'
 import { read, write } from './api.js'
 import { ask } from './dialogs.js'
 import { element, replace } from './elements.js'
-import { plural, when } from './words.js'
+import { idOrKey } from './queue-items.js'
+import { showFailure, showResult } from './result.js'
+import { exactDuration, plural, when } from './words.js'
 
 /** @import { Reads, Row } from '../console/page-types.js' */
-/** @import { Child } from './elements.js' */
 
 const VALUE_LENGTH_MAX = 32_000
 
@@ -21,24 +22,41 @@ const VALUE_LENGTH_MAX = 32_000
 export function askForKey(kind, row, canWrite) {
   const input = element('input', { required: true, autocomplete: 'off', spellcheck: 'false' })
   const output = element('div', { class: 'stack', role: 'status' })
-  /** @param {string} key */
-  const lookUp = async (key) => {
+  const lookUp = async () => {
     replace(output)
-    const parameters = { path: row.path, key }
-    if (kind === 'store') return replace(output, entry(await read('api/store', parameters)))
-    const found = await read('api/limit', parameters)
-    const onclick = async () => (await askToReset(parameters, found)) && lookUp(key)
-    const reset =
-      canWrite && element('button', { type: 'button', class: 'danger', onclick }, 'Reset this key')
-    replace(output, consumption(found, reset))
+    const parameters = { path: row.path, key: input.value }
+    const found =
+      kind === 'store'
+        ? entry(await read('api/store', parameters))
+        : limitLines(await read('api/limit', parameters))
+    if (input.value === parameters.key) replace(output, found)
   }
+  /** @param {Reads['api/limit']} found */
+  const limitLines = (found) => {
+    const { key } = found
+    if (!canWrite || key === undefined) return consumption(found)
+    const reset = async () => {
+      await write('DELETE', 'api/limit', { path: row.path, key })
+      showResult('A key of the limit ', nameOf(row), ' is reset.')
+      if (button.isConnected) replace(output, element('p', {}, keyText(key), ' is reset.'))
+    }
+    const onclick = () =>
+      reset().catch((error) => {
+        if (button.isConnected) output.append(element('p', { class: 'problem' }, error.message))
+        else showFailure('A key of the limit ', nameOf(row), `: ${error.message}`)
+      })
+    const button = element('button', { type: 'button', class: 'danger', onclick }, 'Reset this key')
+    return [consumption(found), element('p', {}, button)]
+  }
+  // The result and its button belong to the key in the field.
+  input.addEventListener('input', () => replace(output))
   return ask(
     {
       title: [`A key of the ${kind} `, nameOf(row)],
       button: 'Look up',
       staysOpen: true,
-      conflicts: {},
-      act: () => lookUp(input.value),
+      subject: nameOf(row),
+      act: lookUp,
     },
     element('label', {}, 'Key', input),
     output,
@@ -63,34 +81,28 @@ function entry({ isFound, value, base64, typed, expiresAt }) {
   ]
 }
 
-/**
- * @param {Reads['api/limit']} found
- * @param {Child} reset
- */
-function consumption({ points, expiresAt }, reset) {
-  if (points === 0 || expiresAt === undefined)
-    return element('p', {}, 'The key has its whole limit.')
-  const state = points === 'blocked' ? 'is blocked' : `has used ${plural(points, 'point')}`
-  const text = `The key ${state}. It has its whole limit again `
-  return [element('p', {}, text, when(expiresAt), '.'), element('p', {}, reset)]
+/** @param {Reads['api/limit']} found */
+function consumption({ key, points, expiresAt, limit, intervalMs = 0 }) {
+  const rate =
+    limit === undefined
+      ? 'This process does not know how many points the limit allows.'
+      : `The limit is ${plural(limit, 'point')} in ${exactDuration(intervalMs)}.`
+  const rateLine = element('p', { class: 'quiet' }, rate)
+  if (key === undefined || expiresAt === undefined) {
+    const text =
+      'The limit does not know this key. It has used no points, or is spelled differently.'
+    return [element('p', {}, text), rateLine]
+  }
+  const isBlocked = points === 'blocked' || points >= (limit ?? Infinity)
+  const state = [
+    isBlocked && 'is blocked',
+    points !== 'blocked' && `has used ${plural(points, 'point')}`,
+  ]
+  const text = ` ${state.filter(Boolean).join(', and ')}. It has its whole limit again `
+  return [element('p', {}, keyText(key), text, when(expiresAt), '.'), rateLine]
 }
 
-/**
- * @param {{ path: string, key: string }} parameters
- * @param {Reads['api/limit']} found
- */
-function askToReset(parameters, { points }) {
-  const act = () => write('DELETE', 'api/limit', parameters)
-  return ask(
-    {
-      title:
-        points === 'blocked'
-          ? 'Unblock this key?'
-          : `Give ${plural(points, 'point')} back to this key?`,
-      button: 'Reset',
-      isDangerous: true,
-      act,
-    },
-    element('p', { class: 'path' }, parameters.key),
-  )
+/** @param {string} key */
+function keyText(key) {
+  return ['The key ', idOrKey(key)]
 }

@@ -4,15 +4,17 @@
  * `show` turns the data into DOM elements.
  */
 import { hasToken, read, useToken } from './api.js'
-import { askForToken } from './dialogs.js'
+import { askForToken, closeDialog } from './dialogs.js'
 import { element, isSelected, part, partsOf, plainText, replace } from './elements.js'
 import { members } from './members.js'
 import { overview } from './overview.js'
+import { forgetPointer, keepUnderPointer } from './pointer.js'
 import { queue } from './queue.js'
 import { recipes } from './recipes.js'
+import { showResult } from './result.js'
 import { search } from './search.js'
 import { sessions } from './sessions.js'
-import { setServerTime } from './words.js'
+import { duration, setServerTime } from './words.js'
 import { znodes } from './znode.js'
 
 /** @import { Status } from '../console/page-types.js' */
@@ -43,11 +45,15 @@ const ROLES = {
 const INTERVAL_MS = 2000
 /**
  * The pause after a refresh is at least this many times its duration, so a slow server is asked
- * less often.
+ * less often. The quicker of the last two refreshes counts, so one slow answer changes nothing.
  */
 const PAUSE_FACTOR = 10
+const PAUSE_MS_MAX = 30_000
+/** Older figures are dimmed, and marked with their age. */
+const OLD_MS = 5000
 
-const [state, notice, main, controls, content] = [
+const [age, state, notice, main, controls, content] = [
+  'age',
   'state',
   'notice',
   'main',
@@ -65,8 +71,16 @@ let timer
 let refreshCount = 0
 /** The data that is currently rendered, as JSON; '' if there is none. */
 let shown = ''
+/** When that data was last requested and found unchanged. */
+let shownAt = 0
+let lastDurationMs = 0
+/** True while a notice says that the view cannot be refreshed. */
+let isFailing = false
 
 function open() {
+  closeDialog()
+  forgetPointer()
+  if (part('#result').matches('.bad')) showResult()
   // `vivarium console` prints such an address. A browser sends the fragment to no server.
   const token = new URLSearchParams(location.hash.slice(1)).get('token')
   if (location.hash.startsWith('#token=') && token !== null) {
@@ -108,15 +122,18 @@ async function refresh() {
   clearTimeout(timer)
   refreshCount += 1
   const refreshId = refreshCount
-  const startedAt = performance.now()
+  const startedAt = Date.now()
   try {
     const status = await read('status')
     if (refreshId !== refreshCount) return
     showState(status)
-    showNotice(noticeOf(status))
+    // A notice of the replica's state must not wait for the view.
+    if (noticeOf(status) !== undefined || !isFailing) showNotice(noticeOf(status))
     const data = await view.load(parameters, status)
     if (refreshId !== refreshCount) return
-    showData(data)
+    isFailing = false
+    showNotice(noticeOf(status))
+    showData(data, startedAt)
   } catch (error) {
     if (refreshId !== refreshCount) return
     content.inert = false
@@ -126,21 +143,36 @@ async function refresh() {
     if (error.code === 'NO_PASSWORD') return
   }
   // A search reads all data, so it is repeated only when the user asks for it.
-  if (view.isOnce && shown !== '') return
-  const pause = Math.max(INTERVAL_MS, PAUSE_FACTOR * (performance.now() - startedAt))
+  if (view.isOnce && shown !== '' && !isFailing) return
+  const durationMs = isFailing ? 0 : Date.now() - startedAt
+  const wantedMs = PAUSE_FACTOR * Math.min(durationMs, lastDurationMs)
+  const pause = Math.min(Math.max(wantedMs, INTERVAL_MS), PAUSE_MS_MAX)
+  lastDurationMs = durationMs
   timer = setTimeout(() => void (document.hidden ? undefined : refresh()), pause)
 }
 
-/** @param {object} data */
-function showData(data) {
+/**
+ * @param {object} data
+ * @param {number} requestedAt
+ */
+function showData(data, requestedAt) {
   content.inert = false
-  content.classList.remove('old')
   const text = JSON.stringify(data)
   // A click is lost if its button is replaced while it is pressed.
   const isInUse = isSelected(content) || content.matches(':active')
-  if (text === shown || (shown !== '' && isInUse)) return
+  if (text !== shown && shown !== '' && isInUse) return
+  if (text !== shown) keepUnderPointer(() => replace(content, view.show(data, refresh)))
   shown = text
-  replace(content, view.show(data, refresh))
+  shownAt = requestedAt
+  showAge()
+}
+
+function showAge() {
+  const ageMs = Date.now() - shownAt
+  const isOld = shown !== '' && (isFailing || (ageMs >= OLD_MS && !view.isOnce))
+  content.classList.toggle('old', isOld)
+  const reason = isSelected(content) && ' They are not refreshed while text is selected.'
+  replace(age, isOld && [`These figures are ${duration(ageMs)} old.`, reason])
 }
 
 /** @param {Status} status */
@@ -169,28 +201,30 @@ function showNotice(parts) {
   const text = parts?.join('\n') ?? ''
   if (notice.dataset.text === text) return
   notice.dataset.text = text
-  if (parts === undefined) return notice.replaceChildren()
-  const [kind, heading, detail] = parts
-  replace(
-    notice,
+  const [kind, heading, detail] = parts ?? []
+  const box =
+    parts &&
     element(
       'div',
       { class: `notice ${kind}` },
       element('b', {}, heading),
       detail === undefined ? undefined : element('p', {}, detail),
-    ),
-  )
+    )
+  keepUnderPointer(() => replace(notice, box))
 }
 
 /**
- * If the server cannot be reached, the last content stays, dimmed.
+ * If the server cannot be reached, or cannot answer for now, the last content stays, dimmed.
  *
  * @param {Refusal} refusal
  */
 function showProblem({ status, code, message }) {
-  if (status === 0) {
-    content.classList.add('old')
-    replace(state, element('span', { class: 'badge bad' }, 'not reachable'))
+  isFailing = status === 0 || (status >= 500 && shown !== '')
+  if (status === 0) replace(state, element('span', { class: 'badge bad' }, 'not reachable'))
+  if (isFailing) {
+    // What is in sight belongs to another view.
+    if (shown === '') content.replaceChildren()
+    showAge()
     return showNotice(['bad', message, 'This page tries again by itself.'])
   }
   /** @type {Record<string, string>} */
@@ -200,7 +234,7 @@ function showProblem({ status, code, message }) {
     NO_AUTH: 'The session of this console may not read this znode.',
   }
   shown = ''
-  content.classList.remove('old')
+  showAge()
   replace(
     content,
     element(
@@ -217,8 +251,11 @@ function showProblem({ status, code, message }) {
 }
 
 async function logIn() {
+  const refreshId = refreshCount
+  shown = ''
   content.replaceChildren()
   if (await askForToken(hasToken())) return refresh()
+  if (refreshId !== refreshCount) return
   replace(
     content,
     element(
@@ -251,6 +288,8 @@ document.addEventListener('keydown', (event) => {
   event.preventDefault()
   links[links.indexOf(target) + step]?.focus()
 })
+
+setInterval(showAge, 1000)
 
 document.addEventListener('visibilitychange', () => {
   if (!document.hidden) void refresh()

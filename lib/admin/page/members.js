@@ -2,11 +2,12 @@
  * The console's view of the ensemble: the role and lag of each member, and the writes per second.
  */
 import { read } from './api.js'
-import { element, empty, processText, table } from './elements.js'
+import { address, badge, element, empty, processText, table } from './elements.js'
 import { measured, sparkline } from './plot.js'
-import { count, duration, rate, size } from './words.js'
+import { count, duration, rate, size, when } from './words.js'
 
 /** @import { Member, Sample, Status } from '../console/page-types.js' */
+/** @import { Child } from './elements.js' */
 /** @import { Fragment } from './main.js' */
 
 /** The page keeps as many samples for its plots as the server does (history.ts). */
@@ -27,23 +28,23 @@ export const members = {
   load,
 
   /** @param {Awaited<ReturnType<typeof load>>} report */
-  show({ status, members: all, isFromLeader }) {
-    return [tiles(status), memberTable(status, all), !isFromLeader && hint(status)]
+  show({ status, members: all, isFromLeader, chosen }) {
+    return [tiles(status), memberTable(status, all, chosen), !isFromLeader && hint(status)]
   },
 }
 
 /**
- * @param {Fragment} _
+ * @param {Fragment} parameters
  * @param {Status} status
  */
-async function load(_, status) {
+async function load({ member }, status) {
   const after = samples.at(-1)?.at
   const [history, report] = await Promise.all([read('api/history', { after }), read('api/members')])
   intervalMs = history.intervalMs
   // Overlapping requests may return the same samples, so only newer samples are added.
   samples.push(...history.samples.filter(({ at }) => at > (samples.at(-1)?.at ?? 0)))
   samples.splice(0, samples.length - SAMPLES_MAX)
-  return { status, ...report, latest: samples.at(-1)?.at }
+  return { status, ...report, chosen: member, latest: samples.at(-1)?.at }
 }
 
 /** @param {Status} status */
@@ -103,8 +104,9 @@ function tile(name, figure, note) {
 /**
  * @param {Status} status
  * @param {readonly Member[]} peers
+ * @param {string | undefined} chosen The member that a link has led to.
  */
-function memberTable(status, peers) {
+function memberTable(status, peers, chosen) {
   const heads = ['Member', 'Role', 'Process', 'State', 'Epoch', 'Txns behind', 'Writes a second']
   const rows = peers.map((peer) => {
     /** @param {keyof Sample['members'][string]} name */
@@ -112,10 +114,20 @@ function memberTable(status, peers) {
     const epoch = peer.acked === undefined ? undefined : Math.floor(peer.acked / COUNTERS)
     const isOwn = peer.id === status.id
     return [
-      element('span', {}, element('b', {}, String(peer.id)), isOwn ? ' this one' : ''),
+      element(
+        'span',
+        { 'aria-current': String(peer.id) === chosen && 'true' },
+        element('b', {}, String(peer.id)),
+        isOwn ? ' this one' : '',
+      ),
       role(peer, status),
-      processText(peer) ?? '–',
-      stateOf(peer),
+      element(
+        'div',
+        {},
+        element('p', {}, processText(peer)),
+        element('a', { href: address('sessions', { member: peer.id }) }, 'its sessions'),
+      ),
+      element('div', {}, stateOf(peer, status)),
       count(epoch),
       peer.id === status.leader
         ? '0'
@@ -133,14 +145,33 @@ function memberTable(status, peers) {
  */
 function role({ id, voter }, { leader }) {
   if (id === leader) return element('span', { class: 'badge good' }, 'leader')
-  return element('span', { class: 'badge' }, voter ? 'follower' : 'observer')
+  return element('span', { class: 'badge' }, voter ? 'voter' : 'observer')
 }
 
-/** @param {Member} member */
-function stateOf({ connected, adopter, state, isSilent }) {
-  if (isSilent) return element('span', { class: 'badge bad' }, 'does not answer')
-  if (adopter !== undefined) return `hosted by member ${adopter}`
-  if (!connected) return element('span', { class: 'badge bad' }, 'not connected')
+/**
+ * @param {Member} member
+ * @param {Status} status
+ */
+function stateOf({ connected, adopter, state, isSilent, isMissing, seenAt }, { established }) {
+  /** @type {(kind: string, word: string, ...text: Child[]) => Child} */
+  const explained = (kind, word, ...text) => [
+    badge(kind, word),
+    element('p', { class: 'quiet' }, text),
+  ]
+  if (isSilent) return explained('bad', 'does not answer', 'Its process is suspended, or hangs.')
+  if (isMissing) {
+    const seen = seenAt !== undefined && [' It was last seen ', when(seenAt), '.']
+    return explained('bad', 'missing', 'Its process has ended, or is cut off.', seen)
+  }
+  if (adopter !== undefined)
+    return explained(
+      'warn',
+      'process has ended',
+      `Member ${adopter} runs its replica and its vote.`,
+    )
+  if (connected === undefined) return 'has a session'
+  if (!established) return badge('warn', 'waits for a leader')
+  if (!connected) return explained('bad', 'not connected', 'Its process runs, but has no leader.')
   if (state === 'synchronizing') return element('span', { class: 'badge warn' }, 'catching up')
   return state === 'upToDate' ? 'up to date' : 'connected'
 }
@@ -148,6 +179,6 @@ function stateOf({ connected, adopter, state, isSilent }) {
 /** @param {Status} status */
 function hint({ leader }) {
   if (leader === undefined) return undefined
-  const text = `Only the leader knows all members and their lag: see a console on the machine of member ${leader}.`
+  const text = `Only the leader knows the links and the lag of all members: see a console on the machine of member ${leader}.`
   return element('p', { class: 'quiet' }, text)
 }

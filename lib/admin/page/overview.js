@@ -8,14 +8,14 @@ import {
   askToRun,
   itemsText,
   nameOf,
-  pauseButton,
+  pauseButtons,
 } from './actions.js'
 import { read } from './api.js'
 import { address, badge, element, empty, table } from './elements.js'
 import { askForKey } from './keys.js'
 import { countsOf, EXTRAS, queueBadges, recordCounts, STATES } from './queue.js'
 import { lastRunOf } from './recipe-cards.js'
-import { count, duration, plural, size, when } from './words.js'
+import { count, duration, inZone, plural, size, when } from './words.js'
 
 /**
  * @import { Member, Overview, QueueRow, Row, ScheduleRow, Status, StoreRow }
@@ -72,6 +72,7 @@ const PROBLEMS = {
     'The queue ',
     queueLink(row, 'waiting'),
     ` is paused, with ${itemsText(row.counts.waiting, 'waiting')}.`,
+    row.pausedUntil !== undefined && [' It resumes ', when(row.pausedUntil), '.'],
   ],
   retrying: (row) => [
     'warn',
@@ -142,7 +143,7 @@ export const overview = {
     const panels = [
       panel(queues, ['Queue', ...Object.values(columns), 'Oldest item', ''], (row) => [
         ...queueCells(row, columns),
-        canWrite && pauseButton(row, refresh),
+        canWrite && pauseButtons(row, refresh),
       ]),
       panel(schedules, ['Schedule', 'Times', 'Last run', 'Next run', ''], (row) => [
         ...scheduleCells(row),
@@ -178,7 +179,7 @@ async function load({ filter }, { archive, bytes, bytesLimit, established }) {
   for (const row of report.queues.rows) recordCounts(row)
   /** @param {Member} member */
   const isAway = ({ voter, connected, adopter, isSilent }) =>
-    isSilent || (isFromLeader && voter && !connected && adopter === undefined)
+    isSilent || (isFromLeader && voter && connected === false && adopter === undefined)
   const used = bytes >= NEARLY_FULL * bytesLimit && percent(bytes / bytesLimit)
   return {
     ...report,
@@ -306,11 +307,13 @@ function queueCells(row, columns) {
 /** @param {ScheduleRow} row */
 function scheduleCells(row) {
   const { expression, timeZone, nextRun } = row
+  /** @param {number} at */
+  const time = (at) => inZone(at, timeZone)
   return [
     recipeLink(row),
     element('span', {}, element('span', { class: 'path' }, expression), ` (${timeZone})`),
-    element('div', {}, lastRunOf(row, when)),
-    nextRun === undefined ? 'none' : when(nextRun),
+    element('div', {}, lastRunOf(row, time)),
+    nextRun === undefined ? 'none' : element('div', {}, time(nextRun)),
   ]
 }
 

@@ -3,7 +3,7 @@ import { actionButton, askToUnschedule } from './actions.js'
 import { badge, element } from './elements.js'
 import { idOrKey, quiet } from './queue-items.js'
 import { OVERDUE_MS, payload } from './recipe-cards.js'
-import { exactDuration, isPast, plural, when } from './words.js'
+import { exactDuration, inZone, isPast, plural, when } from './words.js'
 
 /** @import { Queue, StoredSchedule } from '../console/page-types.js' */
 /** @import { Refresh } from './main.js' */
@@ -12,18 +12,28 @@ import { exactDuration, isPast, plural, when } from './words.js'
  * @param {Queue} queue
  * @param {Refresh} refresh
  */
-export function scheduleList({ path, storedSchedules = [], canWrite }, refresh) {
+export function scheduleList({ path, storedSchedules = [], canWrite, isPaused }, refresh) {
   /** @param {StoredSchedule} one */
   const remove = (one) =>
     actionButton('Remove', one.id, () => askToUnschedule(path, one), refresh, 'danger')
   const lines = storedSchedules.map((one) =>
-    element('li', {}, element('div', {}, head(one), payload(one)), canWrite && remove(one)),
+    element(
+      'li',
+      {},
+      element('div', {}, head(one, isPaused), payload(one)),
+      canWrite && remove(one),
+    ),
   )
   return element('ul', { class: 'lines items' }, lines)
 }
 
-/** @param {StoredSchedule} schedule */
-function head({ id, name, key, when: times, timeZone, nextAt, lastAt, skipped }) {
+/**
+ * @param {StoredSchedule} schedule
+ * @param {boolean} isPaused
+ */
+function head({ id, name, key, when: times, timeZone, nextAt, lastAt, skipped }, isPaused) {
+  /** @param {number} at */
+  const time = (at) => (timeZone === undefined ? when(at) : inZone(at, timeZone))
   return element(
     'p',
     { class: 'who' },
@@ -37,8 +47,8 @@ function head({ id, name, key, when: times, timeZone, nextAt, lastAt, skipped })
         : [element('span', { class: 'path' }, times), ` (${timeZone})`],
     ),
     key !== undefined && quiet('key ', idOrKey(key)),
-    quiet('due ', when(nextAt), lastAt !== undefined && [', last job ', when(lastAt)]),
+    quiet('due ', time(nextAt), lastAt !== undefined && [', last job ', time(lastAt)]),
     skipped !== undefined && quiet(`no overlap, ${plural(skipped, 'time')} skipped`),
-    isPast(nextAt, OVERDUE_MS) && badge('warn', 'overdue'),
+    isPaused ? badge('warn', 'paused') : isPast(nextAt, OVERDUE_MS) && badge('warn', 'overdue'),
   )
 }

@@ -2,7 +2,7 @@
  * The console's view of one queue: a tab and a plot for each state, the errors of its dead letters,
  * and its items.
  */
-import { actionButton, askForAll, itemsText, nameOf, namedText, pauseButton } from './actions.js'
+import { actionButton, askForAll, itemsText, nameOf, namedText, pauseButtons } from './actions.js'
 import { read } from './api.js'
 import { address, badge, element, empty } from './elements.js'
 import { sparkline } from './plot.js'
@@ -50,12 +50,13 @@ export function recordCounts(report) {
 }
 
 /** @param {Queue | QueueRow} queue */
-export function queueBadges({ isPaused, lacksWorker, overdue = 0, workers }) {
+export function queueBadges({ isPaused, pausedUntil, lacksWorker, overdue = 0, workers }) {
   return [
     workers !== undefined && badge('', plural(workers, 'worker')),
-    isPaused && badge('warn', 'paused'),
+    isPaused &&
+      badge('warn', 'paused', pausedUntil !== undefined && [', resumes ', when(pausedUntil)]),
     lacksWorker && badge('bad', workers ? 'stalled' : 'no worker'),
-    overdue > 0 && badge('warn', 'overdue'),
+    overdue > 0 && !isPaused && badge('warn', 'overdue'),
   ]
 }
 
@@ -85,6 +86,7 @@ export const queue = {
    */
   show(report, refresh) {
     const { canWrite, oldestAgeMs, groups = [], isLookup } = report
+    if (!report.isFound) return notFound(report)
     const age =
       oldestAgeMs !== undefined && `The oldest item became due ${duration(oldestAgeMs)} ago.`
     return [
@@ -94,7 +96,7 @@ export const queue = {
         element('h1', { class: 'name' }, nameOf(report)),
         queueBadges(report),
         element('span', { class: 'quiet' }, age),
-        canWrite && element('div', { class: 'buttons' }, pauseButton(report, refresh)),
+        canWrite && pauseButtons(report, refresh),
       ),
       !canWrite &&
         element(
@@ -117,6 +119,16 @@ export const queue = {
       ),
     ]
   },
+}
+
+/** @param {Report} report */
+function notFound(report) {
+  return element(
+    'div',
+    { class: 'empty' },
+    element('b', {}, 'The queue ', nameOf(report), ' was not found.'),
+    element('p', {}, 'Check its name. An empty queue without a worker is not stored either.'),
+  )
 }
 
 /**
@@ -150,7 +162,7 @@ function searchForm(label, verb, value, targetOf) {
 async function load(parameters) {
   const { path, state, group, id, number, offset } = parameters
   // A read leaves out an empty parameter and a write does not, so they would select other jobs.
-  const jobName = parameters.name || undefined
+  const jobName = parameters.name?.trim() ? parameters.name : undefined
   const report = await read('api/queue', {
     path,
     state,
@@ -284,7 +296,7 @@ function bulkButtons(report, chosen, word, refresh) {
   const button = (verb, action, kind) =>
     actionButton(
       `${verb} ${report.jobName === undefined ? word : 'these'}`,
-      chosen.group,
+      chosen.group === undefined ? report.path : `${report.path}, group ${chosen.group}`,
       () => askForAll(report, action, chosen),
       refresh,
       kind,

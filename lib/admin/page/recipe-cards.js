@@ -2,8 +2,16 @@
  * Renders the card of one recipe: its holders and waiters, and the details that are specific to its
  * kind.
  */
-import { address, badge, element, processText, sessionLink, znodeLink } from './elements.js'
-import { clockTime, count, duration, isPast, plural, since, size, when } from './words.js'
+import {
+  address,
+  badge,
+  element,
+  memberLink,
+  processText,
+  sessionLink,
+  znodeLink,
+} from './elements.js'
+import { count, duration, inZone, isPast, plural, since, size, when } from './words.js'
 
 /** @import { Contender, Recipe, Schedule } from '../console/page-types.js' */
 /** @import { OwnerReport } from '../console/processes.js' */
@@ -164,7 +172,7 @@ function who({ role, member, session, isRemote, pid, host }, time) {
     element(
       'span',
       { class: 'quiet' },
-      member !== undefined && `member ${member} · `,
+      member !== undefined && [memberLink(member), ' · '],
       'session ',
       sessionLink(session),
     ),
@@ -215,7 +223,7 @@ function scheduleDetails(schedule, { isAll }) {
   const { expression, timeZone, nextRun, ended } = schedule
   const stack = isAll && ended?.stack && element('pre', {}, ended.stack)
   /** @param {number} at */
-  const time = (at) => [clockTime(at, timeZone), ' ', element('span', { class: 'quiet' }, when(at))]
+  const time = (at) => inZone(at, timeZone)
   const overdue = isPast(nextRun ?? Infinity, OVERDUE_MS) && [' ', badge('warn', 'overdue')]
   return detailList([
     ['Times', [element('span', { class: 'path' }, expression), ` (${timeZone})`]],

@@ -1,12 +1,15 @@
 /** The console's search in the paths and the data of all znodes, and in all jobs. */
 import { read } from './api.js'
 import { address, element, empty, znodeLink } from './elements.js'
-import { count, plural } from './words.js'
+import { plural, when } from './words.js'
 
-/** @import { Reads } from '../console/page-types.js' */
+/** @import { Reads, Status } from '../console/page-types.js' */
 /** @import { Change, Fragment } from './main.js' */
 
-/** @typedef {(Reads['api/search'] & { text: string }) | { text?: undefined }} Report */
+/**
+ * @typedef {(Reads['api/search'] & { text: string, after: string | undefined, at: number }) | {
+ *   text?: undefined }} Report
+ */
 
 /** The maximum length of the URL-encoded search text. Servers and proxies refuse longer URLs. */
 const ENCODED_LENGTH_MAX = 7000
@@ -43,24 +46,34 @@ export const search = {
   show(report) {
     if (report.text === undefined)
       return empty('Searches all znodes and jobs. Letter case does not count.')
-    const { text, total, matches } = report
+    const { text, total, matches, after, next, at } = report
     if (total === 0) return empty(`No znode or job that this console may read has “${text}”.`)
-    const cut = total > matches.length ? `; the first ${count(matches.length)} are shown` : ''
+    /** @type {(label: string, to: string | undefined) => HTMLElement} */
+    const page = (label, to) =>
+      element('a', { class: 'button', href: address('search', { text, after: to }) }, label)
     return element(
       'section',
       { class: 'panel' },
-      element('p', { class: 'quiet' }, `${plural(total, 'match', 'matches')}${cut}`),
+      element('p', { class: 'quiet' }, `${plural(total, 'match', 'matches')}, found `, when(at)),
       element('ul', { class: 'list matches', 'data-arrows': '' }, matches.map(match)),
+      element(
+        'p',
+        { class: 'buttons' },
+        after !== undefined && page('First page', undefined),
+        next !== undefined && page('Next page', next),
+      ),
     )
   },
 }
 
 /**
  * @param {Fragment} parameters
+ * @param {Status} status
  * @returns {Promise<Report>}
  */
-async function load({ text }) {
-  return text ? { text, ...(await read('api/search', { text: sendable(text) })) } : {}
+async function load({ text, after }, { at }) {
+  if (!text) return {}
+  return { text, after, at, ...(await read('api/search', { text: sendable(text), after })) }
 }
 
 /**

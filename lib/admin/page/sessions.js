@@ -1,6 +1,15 @@
 /** The sessions of the ensemble and the ephemerals that they own. */
 import { read } from './api.js'
-import { address, element, empty, processText, sessionLink, table, znodeLink } from './elements.js'
+import {
+  address,
+  element,
+  empty,
+  memberLink,
+  processText,
+  sessionLink,
+  table,
+  znodeLink,
+} from './elements.js'
 import { count, duration, plural } from './words.js'
 
 /** @import { Session } from '../console/page-types.js' */
@@ -93,7 +102,7 @@ function row({ id, member, pid, host, isRemote, timeoutMs, ephemerals, paths }) 
  * @param {boolean} isRemote
  */
 function whose(member, isRemote) {
-  return isRemote ? `client of member ${member}` : `member ${member}`
+  return element('span', {}, isRemote && 'client of ', memberLink(member))
 }
 
 /**
@@ -105,8 +114,8 @@ function single(session, id) {
     return empty(`Session ${id} has ended, or this replica has not heard of it.`)
   const { member, isRemote, timeoutMs, ephemerals, paths } = session
   const process = processText(session)
-  const owner = `${isRemote ? 'a ' : ''}${whose(member, isRemote)}${process ? ` (${process})` : ''}`
-  const text = `It belongs to ${owner}, and ends after ${duration(timeoutMs)} of silence.`
+  const owner = [isRemote && 'a ', whose(member, isRemote), process && ` (${process})`]
+  const text = ['It belongs to ', owner, `, and ends after ${duration(timeoutMs)} of silence.`]
   const items = paths.map((path) => element('li', {}, znodeLink(path)))
   const heading = `${plural(ephemerals, 'ephemeral')}`
   return element(

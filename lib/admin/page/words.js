@@ -98,12 +98,20 @@ export function isPast(at, byMs = 0) {
 }
 
 /**
- * Formats a timestamp as the local date and time of a time zone.
+ * Like `when`, after the local date and time of a time zone.
  *
  * @param {number} at
  * @param {string} timeZone
  */
-export function clockTime(at, timeZone) {
+export function inZone(at, timeZone) {
+  return [clockTime(at, timeZone), ' ', element('span', { class: 'quiet' }, '(', when(at), ')')]
+}
+
+/**
+ * @param {number} at
+ * @param {string} timeZone
+ */
+function clockTime(at, timeZone) {
   /** @type {Intl.DateTimeFormatOptions} */
   const format = { dateStyle: 'medium', timeStyle: 'medium', hourCycle: 'h23' }
   try {

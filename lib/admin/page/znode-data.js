@@ -1,10 +1,12 @@
 /** The data of a znode: as text, as indented JSON, or byte by byte. */
+import { actionButton } from './actions.js'
 import { readData } from './api.js'
 import { element, replace } from './elements.js'
 import { indent } from './json-text.js'
 import { size } from './words.js'
 
 /** @import { Znode } from '../console/page-types.js' */
+/** @import { Refresh } from './main.js' */
 
 const ROW = 16
 const NARROW = matchMedia('(max-width: 600px)')
@@ -17,11 +19,14 @@ const CONTROLS = /[^\P{Cc}\s]/u
  */
 let chosen = ''
 
-/** @param {Znode} znode */
-export function dataPanel({ path, data }) {
+/**
+ * @param {Znode} znode
+ * @param {Refresh} refresh
+ */
+export function dataPanel({ path, data }, refresh) {
   const forms = formsOf(data)
   const names = Object.keys(forms)
-  const output = element('pre', { tabindex: '0', 'aria-label': 'Data' })
+  const output = element('pre', { tabindex: '0', 'aria-label': 'Data', 'data-key': `data ${path}` })
   /** @param {string} name */
   const show = (name) => {
     output.classList.toggle('bytes', name === 'Bytes')
@@ -61,7 +66,7 @@ export function dataPanel({ path, data }) {
       element(
         'p',
         { class: 'buttons' },
-        element('button', { 'data-key': 'all', onclick: () => void save(path) }, 'Save all of it'),
+        actionButton('Save all of it', path, () => save(path), refresh),
       ),
   ]
 }

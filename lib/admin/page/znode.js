@@ -2,12 +2,13 @@
  * The console's view of the tree: one znode with its data, stat and ACL, and its children page by
  * page.
  */
+import { actionButton } from './actions.js'
 import { read } from './api.js'
-import { askToCreate, askToDelete, askToSet } from './dialogs.js'
 import { address, element, empty, sessionLink, table, znodeLink } from './elements.js'
 import { partName, partNote } from './queue-parts.js'
 import { count, duration, plural, since, size, when } from './words.js'
 import { dataPanel } from './znode-data.js'
+import { askToCreate, askToDelete, askToSet } from './znode-dialogs.js'
 
 /** @import { Znode } from '../console/page-types.js' */
 /** @import { Child } from './elements.js' */
@@ -45,14 +46,14 @@ export const znodes = {
   show(report, refresh) {
     return element(
       'div',
-      { class: report.stat.numChildren === 0 ? 'columns leaf' : 'columns' },
+      { class: 'columns' },
       element('section', { class: 'panel', 'aria-label': 'Children' }, children(report)),
       element(
         'div',
         { class: 'stack' },
         partNote(report),
         report.canWrite ? actions(report, refresh) : undefined,
-        element('section', { class: 'panel' }, dataPanel(report)),
+        element('section', { class: 'panel' }, dataPanel(report, refresh)),
         element('section', { class: 'panel' }, element('h2', {}, 'Stat'), statList(report)),
         element('section', { class: 'panel' }, element('h2', {}, 'Access'), aclList(report.acl)),
       ),
@@ -133,10 +134,9 @@ function about({ bytes, children: below, session, queuePart }) {
  * @param {Refresh} refresh
  */
 function actions(report, refresh) {
-  /** @type {(text: string, act: () => unknown, kind?: string) => Child} */
-  const button = (text, act, kind) =>
-    element('button', { class: kind, 'data-key': text, onclick: act }, text)
   const { path } = report
+  /** @type {(text: string, act: () => Promise<unknown>, kind?: string) => Child} */
+  const button = (text, act, kind) => actionButton(text, path, act, refresh, kind)
   return element(
     'div',
     { class: 'buttons' },
@@ -144,7 +144,7 @@ function actions(report, refresh) {
       const made = await askToCreate(path)
       if (made !== undefined) location.hash = address('znodes', { path: made })
     }),
-    button('Change data', async () => (await askToSet(report)) && refresh()),
+    button('Change data', () => askToSet(path)),
     path !== '/' &&
       button(
         'Delete',

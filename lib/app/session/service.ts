@@ -56,6 +56,13 @@ export interface ErrorContext {
   readonly jobName?: string
 }
 
+/** What a process knows about the settings of one name. */
+export interface SettingsCheck {
+  readonly hasValidator: boolean
+  /** @throws The error with which a new process would fail to load a znode with that data. */
+  readonly check: (data: string) => void
+}
+
 export interface Service {
   readonly session: Coordinator
   /** The default for the timeout of a call. */
@@ -64,6 +71,8 @@ export interface Service {
   readonly extension: () => number
   /** The value of `VIVARIUM_TOKEN`. */
   readonly token: string | undefined
+  /** Returns `undefined` unless this process has used the settings with that name. */
+  readonly settingsCheckOf: (name: string) => SettingsCheck | undefined
   /** @throws A `TimeoutError` if the ensemble has been unreachable for `timeoutMs` or longer. */
   checkEnsemble(path: string, timeoutMs: number): void
   /**

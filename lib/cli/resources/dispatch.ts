@@ -4,6 +4,7 @@
  * *resource* is a named object that a program gets from `open`, as in `shared.queue(NAME)`. Each of
  * the five commands is a `ResourceType` in a file of this folder.
  */
+import { ADAPTERS } from '../../admin/limit-keys.js'
 import { storedTextOf } from '../../admin/shown-text.js'
 import { decodeName } from '../../app/api/names.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
@@ -16,7 +17,7 @@ import type { ExitCode } from '../failure.js'
 import { parseJsonArgument } from '../json-values.js'
 import type { Output } from '../output.js'
 import { withSession } from '../connection/recipe-session.js'
-import { ignore } from '../../app/api/ignored-errors.js'
+import { ignore, ignoring } from '../../app/api/ignored-errors.js'
 import { printRecord, printRows, quoted } from './records.js'
 import type { OutputRecord } from './records.js'
 
@@ -58,6 +59,8 @@ export interface ResourceType {
   readonly missingHint: string
   /** True if adapters keep data of this type. It is not below `parentPath`. */
   readonly hasAdapters?: boolean
+  /** True if the actions work on the data of the adapter at that path too. */
+  readonly readsAdapter?: (session: Coordinator, path: string) => Promise<boolean>
   /** Returns the columns for the list of all names. */
   summary(resource: Resource): Promise<OutputRecord>
   /** Prints one resource when no action is given. By default, its summary is printed. */
@@ -87,9 +90,13 @@ export async function dispatch(
     action?.positionals?.at(-1) === 'JSON' ? await parseJsonArgument(rest.at(-1) ?? '') : undefined
   await withSession(flags, async (session, signal) => {
     await session.patient.sync('/')
-    const resourceOf = (own: string, child: string): Resource => ({
+    const resourceOf = (
+      own: string,
+      child: string,
+      parent = resourceType.parentPath,
+    ): Resource => ({
       name: own,
-      path: `${resourceType.parentPath}/${child}`,
+      path: `${parent}/${child}`,
       session,
       signal,
       flags,
@@ -98,8 +105,16 @@ export async function dispatch(
     const { fetchNames = fetchChildren, parentPath } = resourceType
     const children = (await fetchNames(session, parentPath)).toSorted()
     const all = children.map((child) => resourceOf(nameIn(child), child))
+    // The adapters that this command cannot read. It opens only those that it may need.
+    const adapters: string[] = []
+    for (const child of await adaptersOf(resourceType, session)) {
+      if (name !== undefined && child !== znodeNameOf(name)) continue
+      const adapter = resourceOf(nameIn(child), child, ADAPTERS)
+      const isRead = !children.includes(child) && (await isReadAdapter(resourceType, adapter))
+      if (isRead) all.push(adapter)
+      else adapters.push(child)
+    }
     if (name === undefined) {
-      const adapters = await adaptersOf(resourceType, session)
       if (adapters.length > 0) output.note(adapterText(adapters))
       else if (all.length === 0)
         output.note(`there is nothing to list. ${resourceType.missingHint}`)
@@ -110,9 +125,7 @@ export async function dispatch(
     const stored = await storedTextOf(name, (own) => all.some((each) => each.name === own))
     const resource = isKnown ? wanted : all.find((each) => each.name === stored)
     if (resource === undefined) {
-      const child = znodeNameOf(name)
-      if ((await adaptersOf(resourceType, session)).includes(child))
-        throw notFound(adapterText([child]))
+      if (adapters.length > 0) throw notFound(adapterText(adapters))
       throw unknownName(resourceType, name, all, allowed.includes('create'))
     }
     if (action !== undefined) return action.run(resource, rest[0] ?? '', value)
@@ -173,11 +186,16 @@ async function listAll(
 
 /** Returns the znodes of the adapters that were given a name instead of a path. */
 async function adaptersOf({ hasAdapters }: ResourceType, session: Coordinator): Promise<string[]> {
-  return hasAdapters === true ? (await fetchChildren(session, '/adapters')).toSorted() : []
+  return hasAdapters === true ? (await fetchChildren(session, ADAPTERS)).toSorted() : []
+}
+
+async function isReadAdapter({ readsAdapter }: ResourceType, adapter: Resource): Promise<boolean> {
+  const reading = readsAdapter?.(adapter.session, adapter.path)
+  return (await reading?.catch(ignoring('read an adapter', 'NO_AUTH', 'BAD_DATA'))) === true
 }
 
 function adapterText(children: readonly string[]): string {
-  const paths = listed(children.map((child) => `/adapters/${child}`))
+  const paths = listed(children.map((child) => `${ADAPTERS}/${child}`))
   return `this command does not read the data of adapters, which is in ${paths}`
 }
 

@@ -17,7 +17,7 @@ import { Queue } from '../../recipes/queue/queue.js'
 import { isSet, flagValues } from '../command.js'
 import { usageFailure } from '../failure.js'
 import { confirmDeletion } from '../confirm.js'
-import { ErrorGroups } from './error-groups.js'
+import { ErrorGroups, matchesError } from './error-groups.js'
 import { notFound } from './dispatch.js'
 import type { ResourceType, Resource } from './dispatch.js'
 import { recordOf, rowOf } from './queue-records.js'
@@ -101,7 +101,7 @@ async function show(resource: Resource): Promise<void> {
 }
 
 async function list(resource: Resource, state: State): Promise<void> {
-  const items = matchingItems(resource, state, await itemFilterOf(resource, state))
+  const items = matchingItems(resource, state, await itemFilterOf(resource))
   return printList(resource, items, resource.output.isJson ? recordOf : rowOf)
 }
 
@@ -191,18 +191,14 @@ function errorRowOf({ count, distinct, error, example }: ErrorLine): OutputRecor
   return { count, distinct, error, example }
 }
 
-/**
- * The values of `--error` (`texts`), `--id` and `--name`. `groups` is filled only if a text
- * contains `*`.
- */
+/** The values of `--error` (`texts`), `--id` and `--name`. */
 interface ItemFilter {
   readonly texts: readonly string[]
   readonly ids: readonly string[]
   readonly names: readonly string[]
-  readonly groups: ErrorGroups
 }
 
-async function itemFilterOf(resource: Resource, state: State): Promise<ItemFilter> {
+async function itemFilterOf(resource: Resource): Promise<ItemFilter> {
   const texts = flagValues(resource.flags, 'error')
   // An unset variable in a shell script must not select all items.
   if (texts.some((text) => text.trim() === ''))
@@ -213,9 +209,7 @@ async function itemFilterOf(resource: Resource, state: State): Promise<ItemFilte
   const names = await Promise.all(
     flagValues(resource.flags, 'name').map((name) => storedNameOf(resource, name)),
   )
-  const needsGroups = texts.some((text) => text.includes('*'))
-  const groups = needsGroups ? await groupsOf(resource, state) : new ErrorGroups()
-  return { texts, ids, names, groups }
+  return { texts, ids, names }
 }
 
 /**
@@ -258,13 +252,12 @@ async function* itemsOf(resource: Resource, state: State): AsyncGenerator<Job> {
 async function* matchingItems(
   resource: Resource,
   state: State,
-  { texts, ids, names, groups }: ItemFilter,
+  { texts, ids, names }: ItemFilter,
 ): AsyncGenerator<Job> {
   for await (const item of itemsOf(resource, state)) {
     if (ids.length > 0 && !ids.some((id) => id === item.id)) continue
     if (names.length > 0 && !names.some((name) => name === item.name)) continue
-    if (texts.length === 0 || texts.some((text) => groups.matches(item.error ?? '', text)))
-      yield item
+    if (texts.length === 0 || texts.some((text) => matchesError(item.error ?? '', text))) yield item
   }
 }
 
@@ -278,12 +271,12 @@ async function matchingErrors(
   state: State,
 ): Promise<Map<string, string | undefined>> {
   const errors = new Map<string, string | undefined>()
-  const itemFilter = await itemFilterOf(resource, state)
+  const itemFilter = await itemFilterOf(resource)
   let { texts, ids, names } = itemFilter
   for await (const job of matchingItems(resource, state, itemFilter)) {
     const { id, name, error } = job
     errors.set(identityOf(job), error)
-    texts = texts.filter((text) => !itemFilter.groups.matches(error ?? '', text))
+    texts = texts.filter((text) => !matchesError(error ?? '', text))
     ids = ids.filter((each) => each !== id)
     names = names.filter((each) => each !== name)
   }

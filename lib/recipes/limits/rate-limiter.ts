@@ -155,7 +155,7 @@ export class RateLimiter {
     this.#rate = { path, limit, intervalMs: interval }
     this.#evicts = evict !== false
     this.#isAnyRate = options === ANY_RATE
-    if (!this.#isAnyRate) keepInterval(session, path, interval)
+    if (!this.#isAnyRate) keepInterval(session, path, interval, limit)
   }
 
   /**

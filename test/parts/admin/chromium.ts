@@ -35,6 +35,11 @@ interface Message {
   readonly error?: unknown
 }
 
+export interface Point {
+  readonly x: number
+  readonly y: number
+}
+
 interface Login {
   readonly username: string
   readonly password: string
@@ -89,6 +94,33 @@ export class Page {
       await delay(50)
     }
     throw new Error(`never in the page: ${expression}`)
+  }
+
+  async go(url: string): Promise<void> {
+    await this.#ask('Page.navigate', { url })
+  }
+
+  /** Clicks with the mouse at that point of the window; twice if `count` is 2. */
+  async clickAt({ x, y }: Point, count = 1): Promise<void> {
+    await this.#ask('Input.dispatchMouseEvent', { type: 'mouseMoved', x, y })
+    for (let clickCount = 1; clickCount <= count; clickCount += 1)
+      await this.pressAt({ x, y }, clickCount)
+  }
+
+  /** @param clickCount The number of this click in a row of them. */
+  async pressAt({ x, y }: Point, clickCount: number): Promise<void> {
+    for (const type of ['mousePressed', 'mouseReleased'])
+      await this.#ask('Input.dispatchMouseEvent', { type, x, y, button: 'left', clickCount })
+  }
+
+  /** Types into the field with the focus. */
+  async type(text: string): Promise<void> {
+    await this.#ask('Input.insertText', { text })
+  }
+
+  async screenshot(): Promise<Buffer> {
+    const { data } = await this.#ask('Page.captureScreenshot', { captureBeyondViewport: true })
+    return Buffer.from(data as string, 'base64')
   }
 
   async resize(width: number, height: number): Promise<void> {

@@ -182,25 +182,43 @@ test('the members are those of an established leader in the directory, or else t
     adopter: 1,
     peers: [...own, { id: 4 }],
   }
-  const second = { ...own[0], pid: 102, host: hostname(), isSilent: false }
-  const ownList = [second, { ...own[1], isSilent: true }]
   const rows = [
-    [2, leader, true, [{ ...second, adopter: 1 }, ownList[1], { id: 4, isSilent: false }]],
-    [2, { ...leader, established: false }, false, ownList],
-    [2, { ...leader, role: 'following' }, false, ownList],
-    [3, leader, false, ownList],
-    [1, leader, true, ownList],
+    [2, leader, true, [2, 3, 4]],
+    [2, { ...leader, established: false }, false, [2, 3]],
+    [2, { ...leader, role: 'following' }, false, [2, 3]],
+    [3, leader, false, [2, 3]],
+    [1, leader, true, [2, 3]],
   ] as const
-  for (const [id, status, isFromLeader, members] of rows) {
+  for (const [id, status, isFromLeader, ids] of rows) {
     const directory = { members: async () => [{ id: 3 }, { id: 2, status }] } as never
-    const report = await membersReport(replicaWithMembers({ leader: id, peers: own }), directory)
-    t.deepEqual(report, { isFromLeader, members })
+    const replica = replicaWithMembers({ leader: id, peers: own })
+    const report = await membersReport(replica, directory, new Map())
+    t.deepEqual([report.isFromLeader, report.members.map((one) => one.id)], [isFromLeader, ids])
+    t.like(report.members, [
+      { pid: 102, host: hostname(), isSilent: false, adopter: ids.length > 2 ? 1 : undefined },
+      { connected: false, isSilent: true, isMissing: false },
+    ])
   }
   const directory = new Directory(replicaOf({}))
   const query = directory.members()
   t.is(directory.members(), query)
   await query
   t.not(directory.members(), query)
+})
+
+test('a member of another directory is missing only if the leader lacks it, or it has no session', async (t) => {
+  const directory = { members: async () => [] }
+  for (const [leader, connected, isMissing] of [
+    [1, false, true],
+    [2, undefined, false],
+  ] as const) {
+    const replica = replicaWithMembers({ leader }, 3)
+    const { members } = await membersReport(replica, directory, new Map([[4, 1000]]))
+    t.like(members, [
+      { id: 3, pid: 103, connected, isMissing },
+      { id: 4, pid: undefined, connected: false, isMissing: true, seenAt: 1000 },
+    ])
+  }
 })
 
 test('a process says why it is not ready, and serves without a leader or a session', (t) => {

@@ -385,3 +385,46 @@ test('keys of stores and limits are counted and looked up, and a wrong path crea
     t.deepEqual(await api(`store?path=${path}&key=k`), { isFound: false })
   t.is(zk.existsSync('/none'), null)
 })
+
+test('a search finds text as the Data panel shows it, and as a person spells it', async (t) => {
+  const { zk, api } = await scene(t)
+  await zk.create('/a', String.raw`{"limit":45,"city":"M\u00fcnchen","list":[1,2]}`)
+  await new Store(zk, '/b').set('key', { limit: 45 })
+  const found = async (text: string): Promise<string[]> => {
+    const { matches } = await api(`search?text=${encodeURIComponent(text)}`)
+    return fieldOf('path', matches).map((path) => String(path).slice(0, 2))
+  }
+  t.deepEqual(await found('"limit": 45'), ['/a', '/b'])
+  for (const text of ['München', 'MÜNCHEN', '"list": [\n  1,\n  2\n]'])
+    t.deepEqual(await found(text), ['/a'], text)
+  for (const text of ['"limit": 46', 'lim it', 'ü: '.repeat(3333), '\\'.repeat(10_000)])
+    t.deepEqual(await found(text), [], text.slice(0, 20))
+})
+
+test('filters ignore the letter case, and ids the spaces around them', async (t) => {
+  const { zk, api } = await scene(t)
+  await zk.create('/Orders', '', { ephemeral: true })
+  await new Queue(zk, '/queues/q').put('', { id: 'a', name: 'Welcome' })
+  t.like(await api('znode?filter=+orders'), { matching: 1 })
+  t.like(await api('recipes?filter=orders'), { total: 1 })
+  for (const query of ['id=+a+', 'name=welcome+'])
+    t.like(await api(`queue?path=/queues/q&${query}`), { total: 1, items: [{ id: 'a' }] })
+})
+
+test('the hits of an adapter are a limit, also in a process that does not use it', async (t) => {
+  const { zk, api } = await scene(t)
+  await new Store(zk, '/adapters/hits').add('ann', 3, { ttl: 60_000 })
+  await new Store(zk, '/adapters/logins').set('ann', { id: 1 }, { ttl: 60_000 })
+  await new Store(zk, '/stores/counts').add('ann', 3, { ttl: 60_000 })
+  const { limits, stores } = await api('overview')
+  t.deepEqual([fieldOf('path', limits.rows), stores.total], [['/adapters/hits'], 2])
+  t.like(await api('limit?path=/adapters/hits&key=ann'), { points: 3, limit: undefined })
+  for (const [path, isFound] of [
+    ['/adapters/hits', false],
+    ['/adapters/logins', true],
+    ['/stores/counts', true],
+  ] as const) {
+    await api(`DELETE limit?path=${path}&key=ann`)
+    t.like(await api(`store?path=${path}&key=ann`), { isFound })
+  }
+})

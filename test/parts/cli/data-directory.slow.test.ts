@@ -2,6 +2,7 @@
 import { readdirSync, realpathSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
+import { RateLimitStore } from '../../../lib/adapters/express-rate-limit.js'
 import { KeyvStore } from '../../../lib/adapters/keyv.js'
 import { open } from '../../../lib/index.js'
 import { Child, temporaryDirectory } from '../../support.js'
@@ -103,6 +104,21 @@ test('VIVARIUM_AUTH and VIVARIUM_TLS count for servers, unless flags replace the
   const tls = { VIVARIUM_TLS: dir }
   t.regex((await run(['ls'], tls)).stderr, /ca\.crt is not a PEM file/)
   t.regex((await run(['ls', '--tls-ca', join(dir, 'other')], tls)).stderr, /cannot be read/)
+})
+
+test('`limit` lists and resets the keys of an adapter that counts hits', async (t) => {
+  const dir = temporaryDirectory(t)
+  const shared = await open({ dir })
+  t.teardown(() => shared.close())
+  const store = new RateLimitStore(shared, 'requests')
+  store.init({ windowMs: 3_600_000 })
+  const long = 'x'.repeat(5000)
+  for (const key of ['ann', 'ann', long]) await store.increment(key)
+  const run = async (...args: string[]) => (await vivarium(['limit', ...args, '--dir', dir])).stdout
+  t.regex(await run(), /^requests +2$/m)
+  t.is(await run('requests', 'reset', long), 'gave back 1 point\n')
+  t.is(await run('requests', 'reset', 'ann'), 'gave back 2 points\n')
+  t.is((await store.increment('ann')).totalHits, 1)
 })
 
 test('`store` and `limit` say where the data of an adapter is', async (t) => {

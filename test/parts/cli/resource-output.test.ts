@@ -7,7 +7,7 @@ import type { Flags } from '../../../lib/cli/command.js'
 import { Failure } from '../../../lib/cli/failure.js'
 import { Output } from '../../../lib/cli/output.js'
 import type { Resource, ResourceType } from '../../../lib/cli/resources/dispatch.js'
-import { ErrorGroups } from '../../../lib/cli/resources/error-groups.js'
+import { matchesError } from '../../../lib/cli/resources/error-groups.js'
 import { LIMIT } from '../../../lib/cli/resources/limit.js'
 import { QUEUE } from '../../../lib/cli/resources/queue.js'
 import { excerpt, recordText, rowsText } from '../../../lib/cli/resources/records.js'
@@ -383,5 +383,5 @@ test('--error matches whole numbers, statuses, and what a table shows', (t) => {
     ['order 15', 'other *', false],
   ] as const
   for (const [error, text, isMatch] of rows)
-    t.is(new ErrorGroups().matches(error, text), isMatch, `${text} in ${error}`)
+    t.is(matchesError(error, text), isMatch, `${text} in ${error}`)
 })
