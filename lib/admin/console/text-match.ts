@@ -15,6 +15,8 @@ const WHITE_SPACE = String.raw`(?:\s|\\{1,2}[nrt])`
 const PUNCTUATION = /^[[\]{}:,]$/
 const TOKEN = /^\s+|\s+$|[[\]{}:,]|[^\s[\]{}:,]+/g
 const NOT_ASCII = /[^\0-\x7f]/g
+/** The escapes of a longer text would make the RegExp slow to compile, and then too large. */
+const ESCAPED_LENGTH_MAX = 300
 
 /**
  * Returns a predicate that accepts a path or a name if it contains the text, before or after
@@ -42,8 +44,9 @@ export function dataPattern(text: string): RegExp {
     literal,
     (token) => literal(inJson(token)),
     (token) => literal(inJson(inJson(token))),
-    (token) => literal(inJson(token)).replaceAll(NOT_ASCII, escapeOf),
   ]
+  if (text.length <= ESCAPED_LENGTH_MAX)
+    forms.push((token) => literal(inJson(token)).replaceAll(NOT_ASCII, escapeOf))
   const sources = partsOf(text).flatMap((part) => forms.map((form) => sourceOf(part, form)))
   return new RegExp([...new Set(sources)].join('|'), 'i')
 }

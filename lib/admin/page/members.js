@@ -121,12 +121,7 @@ function memberTable(status, peers, chosen) {
         isOwn ? ' this one' : '',
       ),
       role(peer, status),
-      element(
-        'div',
-        {},
-        element('p', {}, processText(peer)),
-        element('a', { href: address('sessions', { member: peer.id }) }, 'its sessions'),
-      ),
+      processOf(peer),
       element('div', {}, stateOf(peer, status)),
       count(epoch),
       peer.id === status.leader
@@ -146,6 +141,15 @@ function memberTable(status, peers, chosen) {
 function role({ id, voter }, { leader }) {
   if (id === leader) return element('span', { class: 'badge good' }, 'leader')
   return element('span', { class: 'badge' }, voter ? 'voter' : 'observer')
+}
+
+/** @param {Member} member */
+function processOf(member) {
+  // The process of an adopted member is its adopter's, which has a row of its own.
+  const text = member.adopter === undefined ? processText(member) : undefined
+  if (member.isMissing && text === undefined) return undefined
+  const link = element('a', { href: address('sessions', { member: member.id }) }, 'its sessions')
+  return element('div', {}, element('p', {}, text), link)
 }
 
 /**

@@ -1,17 +1,6 @@
 // An action in the console hits what the operator saw, and happens once.
-import type { ExecutionContext } from 'ava'
-import { open } from '../../../lib/index.js'
 import { eventually } from '../../support.js'
-import { world } from '../testing/support.js'
-import { inChromium, operate } from './operator.js'
-
-async function scene(t: ExecutionContext) {
-  const ensemble = await world(t, { size: 1 })
-  const zk = await ensemble.join(1, { resume: true })
-  const shared = await open({ session: zk, onError: () => undefined })
-  const text = (path: string) => zk.getDataSync(path, { encoding: 'utf8' }).data
-  return { ensemble, zk, shared, text }
-}
+import { inChromium, operate, scene } from './operator.js'
 
 inChromium(
   'a draft replaces a znode that was created again only once its data is shown',

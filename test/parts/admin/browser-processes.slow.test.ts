@@ -17,8 +17,11 @@ async function watch(t: ExecutionContext, dir: string, size: number) {
   const zk = await join({ dir, size, sessionTimeout })
   t.teardown(() => zk.close({ timeout: 100 }))
   const operator = await operate(t, zk, 'ensemble')
-  const row = ({ id }: Remote, text: string) =>
-    operator.sees(text, `tr:has([href="#sessions?member=${id}"])`)
+  const row = async ({ id }: Remote, text: string) =>
+    String(
+      await operator.page.until(`[...document.querySelectorAll('tbody tr')].find((one) =>
+        one.querySelector('b').textContent === '${id}' && one.textContent.includes('${text}'))?.innerText`),
+    )
   return { zk, row, ...operator }
 }
 
@@ -72,7 +75,7 @@ withKazoo(
     const { zk, row, sees, press, open } = await watch(t, dir, 3)
     const gateway = await serve(zk.replica, { port: 0 })
     t.teardown(() => gateway.close())
-    const { address } = gateway
+    const address = `${gateway.address}:${gateway.port}`
     await kazoo(t, address)('lock', '/door')
     const client = await connect(address, { sessionTimeout: 40_000 })
     t.teardown(() => client.close())

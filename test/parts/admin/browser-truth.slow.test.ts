@@ -1,23 +1,12 @@
 // The console says only what is so, also beside a delayed, a failing and a silent server.
 import express from 'express'
 import { rateLimit } from 'express-rate-limit'
-import type { ExecutionContext } from 'ava'
 import { RateLimitStore } from '../../../lib/adapters/express-rate-limit.js'
-import { open } from '../../../lib/index.js'
 import { eventually } from '../../support.js'
-import { world } from '../testing/support.js'
-import { inChromium, operate } from './operator.js'
+import { inChromium, operate, scene } from './operator.js'
 import { ask } from './support.js'
 
 const DAY_MS = 86_400_000
-
-async function scene(t: ExecutionContext) {
-  const ensemble = await world(t, { size: 1 })
-  const zk = await ensemble.join(1, { resume: true })
-  const shared = await open({ session: zk, onError: () => undefined })
-  const text = (path: string) => zk.getDataSync(path, { encoding: 'utf8' }).data
-  return { ensemble, zk, shared, text }
-}
 
 inChromium(
   'figures are marked with their age while the server is silent, and requests time out',

@@ -187,19 +187,22 @@ test('a deletion spares a job that has got another value after it was counted', 
 
 test('an action changes only the chosen group, and no item that is newer than the count', async (t) => {
   const { queue, call, page, bury } = await scene(t)
-  for (const id of '123') await bury(id, `order ${id} is late`)
+  for (const id of 'abcdefghijk') await bury(id, `order 1${id} is late`)
   await bury('4', 'other')
   const { groups = [], until } = await page()
-  t.like(groups, [{ count: 3, error: 'order 3 is late', pattern: 'order * is late' }, { count: 1 }])
+  t.like(groups, [
+    { count: 11, error: 'order 1k is late', pattern: 'order * is late' },
+    { count: 1 },
+  ])
   const { group } = groups[0]!
-  t.like(await page({ group, limit: '2' }), { total: 3, items: [{ id: '3' }, { id: '2' }] })
-  t.like(await page({ group, limit: '2', offset: '8' }), { offset: 2, items: [{ id: '1' }] })
+  t.like(await page({ group, limit: '2' }), { total: 11, items: [{ id: 'k' }, { id: 'j' }] })
+  t.like(await page({ group, limit: '2', offset: '18' }), { offset: 10, items: [{ id: 'a' }] })
   await bury('5', 'order 5 is late')
   const shown = { path, state: 'dead', until: String(until) }
-  t.like(await call('POST', 'queue', { ...shown, action: 'retryAll', group }), { count: 3 })
+  t.like(await call('POST', 'queue', { ...shown, action: 'retryAll', group }), { count: 11 })
   t.like(await call('POST', 'queue', { ...shown, action: 'clear' }), { count: 1 })
   t.like(await call('POST', 'queue', { path, action: 'clear' }), { error: 'BAD_ARGUMENTS' })
-  t.like(await queue.counts(), { waiting: 3, dead: 1 })
+  t.like(await queue.counts(), { waiting: 11, dead: 1 })
 })
 
 test('a long id is found as it was given', async (t) => {

@@ -115,7 +115,7 @@ behindNginx(
     await enterToken(page, 'secret')
     await press(page, 'Retry all')
     await press(page, 'Retry 1')
-    await see(page, 'The action has ended')
+    await see(page, 'has ended, but its result came too late')
     t.true(questionsLeft < 0)
   },
 )

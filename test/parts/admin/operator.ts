@@ -6,6 +6,8 @@ import ava from 'ava'
 import type { ExecutionContext } from 'ava'
 import { admin } from '../../../lib/admin/index.js'
 import type { SharedSource } from '../../../lib/app/session/service.js'
+import { open } from '../../../lib/index.js'
+import { world } from '../testing/support.js'
 import { Page, isInstalled } from './chromium.js'
 import type { Point } from './chromium.js'
 
@@ -26,6 +28,15 @@ const TIMEOUTS = `(window.timeouts = [], AbortSignal.timeout = (ms) => {
   if (ms > 0 && ms <= 120000) timeouts.push(controller)
   return controller.signal
 }, true)`
+
+/** A member with a session, and the `Shared` on that session. */
+export async function scene(t: ExecutionContext) {
+  const ensemble = await world(t, { size: 1 })
+  const zk = await ensemble.join(1, { resume: true })
+  const shared = await open({ session: zk, onError: () => undefined })
+  const text = (path: string) => zk.getDataSync(path, { encoding: 'utf8' }).data
+  return { ensemble, zk, shared, text }
+}
 
 export async function operate(t: ExecutionContext, from: object, view: string) {
   const handler = admin(from as SharedSource, { write: true, token: 'key' })

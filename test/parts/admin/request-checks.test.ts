@@ -182,16 +182,15 @@ test('a pasted text finds what it was displayed for', (t) => {
   for (const [text, others] of Object.entries(texts))
     t.deepEqual(candidatesOf(text), [text, ...others])
   const paths = [
-    ['', '/x', true, true],
-    ['A', '/a', false, true],
-    ['a/b', '/a%2Fb', true, true],
-    ['€', '/%u20AC', true, true],
-    ['ab…', '/abc', true, true],
-    ['a…b', '/ab', false, false],
-    ['…', '/a', false, false],
+    ['', '/x', true],
+    ['A', '/a', true],
+    ['a/b', '/a%2Fb', true],
+    ['€', '/%u20AC', true],
+    ['ab…', '/abc', true],
+    ['a…b', '/ab', false],
+    ['…', '/a', false],
   ] as const
-  for (const [text, path, ...expected] of paths)
-    t.deepEqual([pathMatcher(text, 'exact')(path), pathMatcher(text, 'any')(path)], expected, text)
+  for (const [text, path, expected] of paths) t.is(pathMatcher(text)(path), expected, text)
   const stored = 'Say\n "a.b"'
   for (const data of [stored, JSON.stringify(stored), JSON.stringify(JSON.stringify(stored))])
     t.regex(data, dataPattern('say "a.b"'))

@@ -24,7 +24,7 @@ test('a search finds paths and data in any letter case, but nothing that the ses
     )
   const first = { path: '/a', excerpt: [`…${'x'.repeat(60)}`, 'Ärger (1.', '5)'] }
   t.deepEqual(await search(''), { total: 2, matches: [first, { path: '/ärger (1.5)' }] })
-  t.deepEqual(await search('&limit=1'), { total: 2, matches: [first] })
+  t.deepEqual(await search('&limit=1'), { total: 2, matches: [first], next: '/a' })
   t.is((await ask(handler, '/api/search?text=')).status, 400)
 })
 

@@ -181,11 +181,12 @@ test('the key of a store or a limit is found by its escaped form', async (t) => 
 
 test('a group of errors has the time of its latest one, and its text if all are equal', (t) => {
   const groups = new ErrorGroups()
-  for (const [at, error] of ['disk 1', 'order 1', 'disk 1', 'order 2', 'order 2'].entries())
+  const orders = Array.from({ length: 11 }, (_, n) => `order ${n}`)
+  for (const [at, error] of ['disk 1', ...orders, 'disk 1', 'order 2'].entries())
     groups.add(error, new Date(at))
   t.deepEqual(groups.largestFirst(), [
-    { count: 3, lastAt: new Date(4), error: 'order *' },
-    { count: 2, lastAt: new Date(2), error: 'disk 1' },
+    { count: 12, lastAt: new Date(13), error: 'order *' },
+    { count: 2, lastAt: new Date(12), error: 'disk 1' },
   ])
 })
 

@@ -179,10 +179,8 @@ test('dead letters are shown by their errors, and retried or deleted by them', a
       .map((line) => line.trim().replaceAll(/ +/g, ' ')),
     [
       'COUNT LAST_AT ERROR',
-      '2 TIME no order *',
-      '1 TIME late',
-      ...errors.slice(3, 11).map((error) => `1 TIME ${error}`),
-      '2 - (2 other errors; --json shows all)',
+      ...errors.slice(0, 10).map((error) => `1 TIME ${error}`),
+      '3 - (3 other errors; --json shows all)',
       '',
     ],
   )

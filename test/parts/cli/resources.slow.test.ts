@@ -93,9 +93,10 @@ for (const flag of ['--dir', '--connect']) {
       t.like(await json('queue mails'), [
         {
           errors: [
-            { count: 2, error: '503 for *' },
-            { count: 2 },
+            { count: 2, error: 'bad' },
             { count: 1, error: '404 for o-1503' },
+            { count: 1, error: '503 for o-2' },
+            { count: 1, error: '503 for o-3' },
           ],
         },
       ])
