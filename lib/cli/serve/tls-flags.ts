@@ -39,9 +39,14 @@ export function clientTls(flags: TlsFlags): TlsOptions | undefined {
 }
 
 /**
- * Combines the flags with the TLS settings of a zoo.cfg (`keys`). Each flag overrides or supplies
- * one setting. But `--tls-cert` together with `--tls-key` overrides all settings, unless zoo.cfg
- * names a trust store and lacks only the key store.
+ * Combines the flags with the TLS settings of a zoo.cfg (`keys`), for clients and for members:
+ *
+ * | `--tls-cert` and `--tls-key` | zoo.cfg counts, and each flag overrides one of its settings |
+ * |---|---|
+ * | at most one is given | if it enables TLS for clients or for members |
+ * | both are given | if it names only a trust store, and there is no `--tls-ca` |
+ *
+ * Otherwise only the flags count.
  *
  * @throws Failure if flags and settings together are incomplete. The returned `members` throws in
  *   the same case.
@@ -52,21 +57,19 @@ export function mergeTlsWithZooCfg(
 ): { readonly clients: TlsOptions | undefined; members(): MemberTlsOptions | undefined } {
   const { 'tls-cert': cert, 'tls-key': key, 'tls-ca': ca, 'tls-crl': crl } = flags
   const given = { cert, key, ca, crl, allowPlain: flags['tls-allow-plain'] }
-  const hasPair = cert !== undefined && key !== undefined
-  const hasPort = keys.securePort !== undefined || keys.isPortUnified
-  const isMerged = !hasPair && (hasPort || keys.members !== undefined)
-  const merged = (): TlsOptions | undefined => {
-    return hasPort ? keys.clients({ ...given, auth: clientAuthOf(flags) }) : undefined
+  const isEnabled = {
+    'ssl.': keys.securePort !== undefined || keys.isPortUnified,
+    'ssl.quorum.': keys.members !== undefined,
   }
-  const isSupplied = (prefix: 'ssl.' | 'ssl.quorum.'): boolean => {
-    return ca === undefined && keys.hasOnlyTrustStore(prefix)
-  }
+  const zooCfgCounts = (prefix: keyof typeof isEnabled): boolean =>
+    cert === undefined || key === undefined
+      ? isEnabled['ssl.'] || isEnabled['ssl.quorum.']
+      : isEnabled[prefix] && keys.hasOnlyTrustStore(prefix) && ca === undefined
+  const mergedClients = (): TlsOptions | undefined =>
+    isEnabled['ssl.'] ? keys.clients({ ...given, auth: clientAuthOf(flags) }) : undefined
   return {
-    clients: isMerged || (hasPort && isSupplied('ssl.')) ? merged() : clientTls(flags),
-    members: () => {
-      if (isMerged) return keys.members?.(given)
-      return (isSupplied('ssl.quorum.') ? keys.members?.(given) : undefined) ?? memberTls(flags)
-    },
+    clients: zooCfgCounts('ssl.') ? mergedClients() : clientTls(flags),
+    members: () => (zooCfgCounts('ssl.quorum.') ? keys.members?.(given) : memberTls(flags)),
   }
 }
 
