@@ -10,6 +10,7 @@ import { storedKeyOf } from '../app/api/hit-key.js'
 import { knownRateOf } from '../recipes/limits/one-interval.js'
 import { ANY_RATE, RateLimiter, usedPointsOf } from '../recipes/limits/rate-limiter.js'
 import { parseZnodeName } from '../recipes/log/log-znodes.js'
+import { BLOCKED_POINTS } from '../recipes/store/key-points.js'
 import type { KeyTable } from '../recipes/store/key-table.js'
 import { SharedKeys } from '../recipes/store/shared-keys.js'
 import { Store } from '../recipes/store/store.js'
@@ -36,19 +37,30 @@ export async function openLimit(
 ): Promise<LimitKeys | undefined> {
   const names = await fetchChildren(session, path)
   const kinds = new Set(names.map((name) => parseZnodeName(name)?.kind))
-  if (kinds.has('limits')) return limiterKeys(session, path, options)
-  const isKnown = knownRateOf(session, path) !== undefined
-  if (!kinds.has('store') || !(isKnown || isOfAdapter(path))) return undefined
+  const limiter = kinds.has('limits') ? await limiterKeys(session, path, options) : undefined
+  // A known rate may be that of the limiter, and then says nothing about the store.
+  const isKnown = limiter === undefined && knownRateOf(session, path) !== undefined
+  if (!kinds.has('store') || !(isKnown || isOfAdapter(path))) return limiter
   const store = await new Store<number>(session, path).ready(options)
   if (!isKnown && hasHits(SharedKeys.of(session, path, 'store').copy.read()) !== true)
-    return undefined
+    return limiter
+  return counterKeys(store, limiter)
+}
+
+/** @param limiter The NestJS throttler has one, and also heeds the counters of earlier releases. */
+function counterKeys(store: Store<number>, limiter: LimitKeys | undefined): LimitKeys {
   return {
-    keys: () => store.keys(),
+    keys: () => new Set([...store.keys(), ...(limiter?.keys() ?? [])]),
     usageOf: (key) => {
       const { value = 0, ttl = 0 } = store.entry(key) ?? {}
-      return { key, used: Math.max(value, 0), resetAfterMs: Math.ceil(ttl) }
+      const { used = 0, resetAfterMs = 0 } = limiter?.usageOf(key) ?? {}
+      return {
+        key,
+        used: used === 'blocked' || value >= BLOCKED_POINTS ? 'blocked' : used + Math.max(value, 0),
+        resetAfterMs: Math.max(resetAfterMs, Math.ceil(ttl)),
+      }
     },
-    reset: (key, limits) => store.delete(key, limits),
+    reset: (key, limits) => Promise.all([store.delete(key, limits), limiter?.reset(key, limits)]),
   }
 }
 

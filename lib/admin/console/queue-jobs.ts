@@ -7,7 +7,7 @@ import { parseNote } from '../../recipes/queue/stored/notes.js'
 import { OpenQueue } from '../../recipes/queue/stored/open-queue.js'
 import type { JobTable } from '../../recipes/queue/table/job-table.js'
 import type { Job } from '../../recipes/queue/table/job.js'
-import { nameMatcher } from '../shown-text.js'
+import { candidatesOf, nameMatcher } from '../shown-text.js'
 import { inSlices } from '../slices.js'
 
 /** The segments of this many jobs are in memory at once. */
@@ -20,8 +20,19 @@ export function openQueue(session: Session, path: string): OpenQueue {
 }
 
 /**
- * Like `scan`, for a name as an operator has typed it. It selects every name that fits, so that it
- * means the same for a list and for a later action.
+ * Resolves with the name of the jobs that a filter means. Another letter case counts only if no job
+ * has the typed name, because a mistyped name must be told from the right one.
+ */
+export async function spellingOf({ jobs }: JobTable, typed: string): Promise<string> {
+  const names = new Set<string | undefined>()
+  await inSlices(jobs.values(), ({ options }) => void names.add(options?.name))
+  if (candidatesOf(typed).some((name) => names.has(name))) return typed
+  return [...names].find(nameMatcher(typed)) || typed
+}
+
+/**
+ * Like `scan`, for a name as an operator has pasted it. It selects all of its candidates
+ * (../shown-text.ts), so that it means the same for a list and for a later action.
  */
 export async function scanByShownName(
   queue: OpenQueue,
@@ -29,14 +40,10 @@ export async function scanByShownName(
   state: ListedState,
   shown: string | undefined,
 ): Promise<LazyList<Found> | Found[]> {
-  const all = await scan(queue, table, state)
-  if (shown === undefined) return all
-  const isNamed = nameMatcher(shown)
-  const named: Found[] = []
-  await inSlices(await all.slice(), (found) => {
-    if (isNamed(found.job.options?.name)) named.push(found)
-  })
-  return named
+  const names = shown === undefined ? [] : candidatesOf(shown)
+  if (names.length <= 1) return scan(queue, table, state, shown)
+  const all = await (await scan(queue, table, state)).slice()
+  return all.filter(({ job }) => names.some((name) => name === job.options?.name))
 }
 
 /** Visits a long list page by page, and lets the event loop run in between. */

@@ -46,7 +46,9 @@ export function dataPattern(text: string): RegExp {
     (token) => literal(inJson(inJson(token))),
   ]
   if (text.length <= ESCAPED_LENGTH_MAX)
-    forms.push((token) => literal(inJson(token)).replaceAll(NOT_ASCII, escapeOf))
+    forms.push(
+      ...forms.map((form) => (token: string) => form(token).replaceAll(NOT_ASCII, escapeOf)),
+    )
   const sources = partsOf(text).flatMap((part) => forms.map((form) => sourceOf(part, form)))
   return new RegExp([...new Set(sources)].join('|'), 'i')
 }

@@ -253,6 +253,9 @@ function showProblem({ status, code, message }) {
 async function logIn() {
   const refreshId = refreshCount
   shown = ''
+  // Nothing is known about the replica without the token.
+  showNotice(undefined)
+  state.replaceChildren()
   content.replaceChildren()
   if (await askForToken(hasToken())) return refresh()
   if (refreshId !== refreshCount) return

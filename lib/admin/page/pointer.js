@@ -38,7 +38,8 @@ export function keepUnderPointer(change) {
     scrollTo(scrollX, wanted)
   }
   const after = target()
-  if (before && after && keyOf(after) !== key)
+  // Pause and Resume have the same key.
+  if (before && after && (keyOf(after) !== key || after.textContent !== before.textContent))
     newcomer = { key: keyOf(after), at: performance.now() }
 }
 

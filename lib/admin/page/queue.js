@@ -162,11 +162,11 @@ function searchForm(label, verb, value, targetOf) {
 async function load(parameters) {
   const { path, state, group, id, number, offset } = parameters
   // A read leaves out an empty parameter and a write does not, so they would select other jobs.
-  const jobName = parameters.name?.trim() ? parameters.name : undefined
+  const name = parameters.name?.trim() ? parameters.name : undefined
   const report = await read('api/queue', {
     path,
     state,
-    name: jobName,
+    name,
     group,
     id,
     number,
@@ -177,6 +177,7 @@ async function load(parameters) {
   // another tab's buttons under the pointer.
   parameters.state = report.state
   recordCounts(report)
+  const jobName = report.jobName ?? name
   return { ...report, jobName, group, id, isLookup: (id ?? number) !== undefined, at: Date.now() }
 }
 
@@ -331,7 +332,10 @@ function page(report, refresh) {
   const { state, jobName, group, total, offset } = report
   const named = namedText(jobName)
   if (total === 0 && state === 'schedules') return empty('The queue has no schedule', named, '.')
-  if (total === 0) return empty('No item', named, ` is ${state}`, group && ' with this error', '.')
+  // A group falls apart when few of its errors are left.
+  if (total === 0 && group && report.groups?.length)
+    return empty('This group no longer exists. Any rest of it is in the groups above.')
+  if (total === 0) return empty('No item', named, ` is ${state}.`)
   const range =
     total > PAGE_SIZE && `${count(offset + 1)}–${count(Math.min(offset + PAGE_SIZE, total))} of `
   return [

@@ -2,6 +2,9 @@
 import { eventually } from '../../support.js'
 import { inChromium, operate, scene } from './operator.js'
 
+/** A button that has just changed ignores clicks. With this, the test decides when that ends. */
+const OWN_CLOCK = 'window.now = 0, performance.now = () => now'
+
 inChromium(
   'a draft replaces a znode that was created again only once its data is shown',
   async (t) => {
@@ -42,7 +45,8 @@ inChromium('a button stays under the pointer, and each notice names its queue', 
   const [first, second] = [shared.queue('first'), shared.queue('second')]
   for (const queue of [first, second]) await queue.put(1, { delay: 86_400_000 })
   await first.pause()
-  const { page, pointOf, sees, misses } = await operate(t, shared, 'overview')
+  const { page, pointOf, sees, misses, run } = await operate(t, shared, 'overview')
+  await run(OWN_CLOCK)
   const button = (name: string) => pointOf('', `[data-key="Pause /queues/${name}"]`)
   const isNear = (left: { y: number }, right: { y: number }) => Math.abs(left.y - right.y) <= 1
   // Each of these adds or removes a line above the table.
@@ -55,6 +59,7 @@ inChromium('a button stays under the pointer, and each notice names its queue', 
     const selector = `[data-key="Pause /queues/${name}"]:not([aria-busy])`
     await sees(before, selector)
     const point = await button(name)
+    await run('now += 1000')
     await page.clickAt(point)
     await sees(`The queue ${name} is ${result}`, '#result')
     await misses(before, `[data-key="Pause /queues/${name}"]`)
@@ -65,6 +70,43 @@ inChromium('a button stays under the pointer, and each notice names its queue', 
   await sees('a new queue')
   t.true(isNear(await button('first'), point))
   t.deepEqual([await first.isPaused(), await second.isPaused()], [true, false])
+})
+
+inChromium('a click on Pause does not resume a queue that was paused just before', async (t) => {
+  const { shared } = await scene(t)
+  const queue = shared.queue('mails')
+  await queue.put(1, { delay: 86_400_000 })
+  const { page, pointOf, sees, run, requests } = await operate(t, shared, 'overview')
+  await run(OWN_CLOCK)
+  const point = await pointOf('Pause')
+  await page.clickAt(point, 0)
+  await queue.pause()
+  await sees('Resume', 'button')
+  await page.clickAt(point)
+  t.true(await queue.isPaused())
+  await run('now += 1000')
+  await page.clickAt(point)
+  await sees('is resumed', '#result')
+  t.is(requests.filter((line) => line.startsWith('POST')).length, 1)
+})
+
+inChromium('a button looks busy for as long as it ignores clicks', async (t) => {
+  const { shared } = await scene(t)
+  const queue = shared.queue('mails')
+  await queue.put(1, { name: 'Welcome' })
+  const operator = await operate(t, shared, 'queue?path=/queues/mails&state=waiting&name=welcome')
+  const { page, press, sees, misses } = operator
+  operator.fail(/api\/deletion/, 'held')
+  await press('Delete these')
+  await queue.put(2, { name: 'Welcome' })
+  await sees('2 waiting items')
+  t.is(await page.until('String(document.querySelectorAll("[aria-busy]").length)'), '1')
+  await eventually('the request arrives', () => operator.held.length > 0)
+  operator.release()
+  await sees('only items named Welcome', 'dialog')
+  await press('Delete 1', 'dialog button')
+  await sees('Deleted 1 waiting item', '#result')
+  await misses('', '[aria-busy]')
 })
 
 inChromium(

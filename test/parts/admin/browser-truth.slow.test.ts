@@ -28,6 +28,17 @@ inChromium(
   },
 )
 
+inChromium('a server that asks for the token is no longer shown as unreachable', async (t) => {
+  const { zk } = await scene(t)
+  const { sees, fail, heal, run } = await operate(t, zk, 'ensemble')
+  fail(/./, 'down')
+  await sees('does not answer', '#notice')
+  await run('sessionStorage.clear()')
+  heal()
+  await sees('Token', 'dialog')
+  t.notRegex(await sees('Token'), /does not answer|not reachable/)
+})
+
 inChromium('figures are marked with their age while selected text holds them', async (t) => {
   const { zk } = await scene(t)
   await zk.create('/a', 'old')
@@ -159,11 +170,25 @@ inChromium(
   },
 )
 
+inChromium('a group of errors that has fallen apart is not shown as done', async (t) => {
+  const { shared } = await scene(t)
+  const queue = shared.queue('mails')
+  queue.work((id) => Promise.reject(new Error(`no order ${String(id)}`)), { attempts: 1 })
+  for (let id = 0; id < 11; id += 1) await queue.result(await queue.add(id)).catch(String)
+  await queue.pause()
+  const { press, sees } = await operate(t, shared, 'queue?path=/queues/mails&state=dead')
+  await press('11 dead letters', '.errors a')
+  await sees('Show all')
+  await press('Retry', '.items button')
+  await sees('Any rest of it is in the groups above')
+  t.like(await queue.counts(), { dead: 10 })
+})
+
 inChromium('the counts of the overview add up while 1,500 jobs fail', async (t) => {
   const { ensemble, shared } = await scene(t)
   const queue = shared.queue('mails')
   await queue.addAll(Array.from({ length: 1500 }, () => ({ value: 'x'.repeat(200) })))
-  const { page, sees } = await operate(t, shared, 'overview')
+  const { page, sees, run } = await operate(t, shared, 'overview')
   await sees('1,500', 'table')
   const counts = `[...document.querySelectorAll('tbody td')].slice(1, 5)
     .map((one) => Number(one.textContent.replace(',', '')))`
@@ -173,8 +198,11 @@ inChromium('the counts of the overview add up while 1,500 jobs fail', async (t) 
   }
   queue.work(fail, { attempts: 2, concurrency: 50, retryDelay: 1000 })
   for (let dead = 0; dead < 1500;) {
+    // The next refresh would discard this one, so the test waits until it has reset `inert`.
+    await run('document.querySelector("#content").inert = true')
     const advancing = ensemble.advance(500)
-    await page.until('document.dispatchEvent(new Event("visibilitychange"))')
+    await run('document.dispatchEvent(new Event("visibilitychange"))')
+    await sees('mails', 'table')
     const figures = (await page.until(counts)) as number[]
     t.is(
       figures.reduce((sum, one) => sum + one),

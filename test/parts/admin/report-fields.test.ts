@@ -1,5 +1,6 @@
 // The whole reports of the console, and which znodes it takes for which recipe.
 import test from 'ava'
+import { ThrottlerStore } from '../../../lib/adapters/nestjs-throttler.js'
 import { payloadIn } from '../../../lib/admin/console/recipe-details.js'
 import { givenNameOf, recipeZnodeOf } from '../../../lib/admin/console/recipe-znodes.js'
 import { Queue, RateLimiter, Store } from '../../../lib/recipes/index.js'
@@ -406,7 +407,7 @@ test('a search finds text as the Data panel shows it, and as a person spells it'
     return fieldOf('path', matches).map((path) => String(path).slice(0, 2))
   }
   t.deepEqual(await found('"limit": 45'), ['/a', '/b'])
-  for (const text of ['München', 'MÜNCHEN', '"list": [\n  1,\n  2\n]'])
+  for (const text of ['München', 'MÜNCHEN', '"city": "München"', '"list": [\n  1,\n  2\n]'])
     t.deepEqual(await found(text), ['/a'], text)
   for (const text of ['"limit": 46', 'lim it', 'ü: '.repeat(3333), '\\'.repeat(10_000)])
     t.deepEqual(await found(text), [], text.slice(0, 20))
@@ -420,6 +421,45 @@ test('filters ignore the letter case, and ids the spaces around them', async (t)
   t.like(await api('recipes?filter=orders'), { total: 1 })
   for (const query of ['id=+a+', 'name=welcome+'])
     t.like(await api(`queue?path=/queues/q&${query}`), { total: 1, items: [{ id: 'a' }] })
+})
+
+test('a name selects one spelling, so a deletion of mistyped jobs spares the others', async (t) => {
+  const { zk, api } = await scene(t)
+  const queue = new Queue(zk, '/queues/q')
+  for (const name of ['welcome', 'Welcome', 'welcome']) await queue.put('', { name })
+  const jobs = 'path=/queues/q&state=waiting'
+  t.like(await api(`queue?${jobs}&name=Welcome`), { total: 1, jobName: 'Welcome' })
+  t.like(await api(`queue?${jobs}&name=WELCOME`), { total: 2, jobName: 'welcome' })
+  for (const count of [1, 0]) {
+    t.like(await api(`deletion?${jobs}&name=Welcome`), { count })
+    t.like(await api(`POST queue?${jobs}&action=clear&name=Welcome`), { count })
+  }
+})
+
+test('a key that a throttler has blocked with a counter is shown and reset', async (t) => {
+  const { zk, api } = await scene(t)
+  const [path, key] = ['/adapters/hits', '["t","ann"]']
+  // Releases up to 0.9.0 store a block like this.
+  await new Store(zk, path).set(key, 2 ** 50, { ttl: 60_000 })
+  const route = `limit?path=${path}&key=${key}`
+  const alone = await api(route)
+  const throttler = new ThrottlerStore(await zk.replica.openSession({ resume: true }), path)
+  await throttler.increment('bob', 60_000, 3, 5000, 't')
+  t.deepEqual(fieldOf('points', [alone, await api(route)]), ['blocked', 'blocked'])
+  await api(`DELETE ${route}`)
+  t.like(await throttler.increment('ann', 60_000, 3, 5000, 't'), { isBlocked: false })
+  t.like(await api(route), { points: 1 })
+})
+
+test('the root and the largest data can be saved with a czxid', async (t) => {
+  const { zk, api } = await scene(t)
+  await zk.create('/a')
+  for (const path of ['/', '/a']) {
+    const { czxid } = zk.existsSync(path)!
+    const data = 'x'.repeat(1024 * 1024)
+    const saved = await api(`PUT znode?path=${path}&version=0&czxid=${czxid}`, data)
+    t.like(saved, { stat: { version: 1, dataLength: data.length } })
+  }
 })
 
 test('the hits of an adapter are a limit, also in a process that does not use it', async (t) => {
