@@ -30,11 +30,8 @@ export interface TlsSettings {
    * @throws Failure if these settings are incomplete or invalid.
    */
   readonly members: ((overrides?: TlsOverrides) => MemberTlsOptions) | undefined
-  /**
-   * True if zoo.cfg names a trust store (the CA certificates) but no key store (the server's own
-   * certificate).
-   */
-  hasOnlyTrustStore(prefix: Prefix): boolean
+  /** True if zoo.cfg names a trust store, which has the certificates of the authorities. */
+  hasTrustStore(prefix: Prefix): boolean
 }
 
 /** Values from the command line. Each overrides the corresponding setting of zoo.cfg. */
@@ -94,10 +91,7 @@ export function tlsSettingsOf(
     isPortUnified,
     clients: (overrides = {}) => storesOf(settings, 'ssl.', readFile, overrides),
     members: isSecure ? members : undefined,
-    hasOnlyTrustStore: (prefix) => {
-      const [own, trusted] = STORES.map((store) => settings.text(`${prefix}${store}.location`))
-      return own === undefined && trusted !== undefined
-    },
+    hasTrustStore: (prefix) => settings.text(`${prefix}trustStore.location`) !== undefined,
   }
 }
 

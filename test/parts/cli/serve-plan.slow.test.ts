@@ -208,7 +208,7 @@ test('TLS for clients is at the only port, at both, or at a second one', (t) => 
     [second, { 'client-address': 'f' }, { port: 2, host: 'f', tls }],
     [second, { 'tls-cert': 'c' }, { port: 2, host: 's', tls: { ...tls, cert: 'c' } }],
     [second, { 'tls-key': 'k' }, { port: 2, host: 's', tls: { ...tls, key: 'k' } }],
-    [second, pair, { port: 2, host: 's', tls: { cert: 'c', key: 'k' } }],
+    [second, pair, { port: 2, host: 's', tls: { cert: 'c', key: 'k', ca: 'ca.pem' } }],
     [second, { 'tls-allow-plain': true }, { port: 2, host: 's', tls: unified }],
     [
       second,
