@@ -125,7 +125,7 @@ inBoth(test, 'a worker that a quota refuses waits for space or a new limit', asy
   await zk.create(`/zookeeper/quota${WORKERS}/zookeeper_stats`)
   await one.zk.sync('/')
   for (let made = 0; made < 2; made++) one.queue('mails').work(idle)
-  await world.advance(120_000)
+  await world.advance(180_000)
   t.is(await txnsInAMinute(world, zk), 0)
   t.deepEqual(await fetchExtras(zk, MAILS), {})
   await zk.delete(`${WORKERS}/other`)

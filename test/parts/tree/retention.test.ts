@@ -199,21 +199,18 @@ test('the tree’s list of containers and TTL znodes is right after every kind o
   leader.tree.check()
 })
 
-test('more than 16 implicit parents that await their first child stay for a minute, if there is space', (t) => {
-  for (const [count, ageMs, isFull, isDue] of [
-    [16, 59_999, false, true],
-    [17, 59_999, false, false],
-    [17, 60_000, false, true],
-    [17, -60_000, false, true],
-    [17, 59_999, true, true],
+test('an implicit parent waits a minute for its first child, if there is space', (t) => {
+  for (const [ageMs, isFull, isDue] of [
+    [59_999, false, false],
+    [60_000, false, true],
+    [-60_000, false, true],
+    [59_999, true, true],
   ] as const) {
     const { leader, session } = started()
-    const parent = (_: unknown, index: number) =>
-      create(`/${index}`, { retention: IMPLICIT_PARENT })
-    leader.submit(session, multi(...Array.from({ length: count }, parent)))
+    leader.submit(session, create('/a', { retention: IMPLICIT_PARENT }))
     leader.commit()
     const expired = new ExpiredZnodes(leader.tree, 0, 0)
-    expired.check({ mono: 0, wall: leader.tree.get('/0')!.ctime + ageMs }, Infinity)
-    t.is(expired.take(isFull), isDue ? '/0' : undefined)
+    expired.check({ mono: 0, wall: leader.tree.get('/a')!.ctime + ageMs }, Infinity)
+    t.is(expired.take(isFull), isDue ? '/a' : undefined)
   }
 })

@@ -18,12 +18,11 @@ import type { Tree } from '../tree.js'
 import type { Znode } from '../znode.js'
 
 /**
- * While more than this many implicit parents (protocol/retention.ts) have never had a child, each
- * is kept for `BURST_MS`. In a burst, the client's request to create the child waits behind all its
- * other requests. If the parents were deleted by then, the client would retry the burst forever.
+ * An implicit parent (protocol/retention.ts) waits this long for its first child. A client creates
+ * that child several round trips later, and behind all its other requests. If the parent were
+ * deleted by then, the client would retry forever.
  */
-const UNUSED_MAX = 16
-const BURST_MS = 60_000
+const UNUSED_MS = 60_000
 
 /**
  * Returns how the znode is kept now. An implicit parent counts as a container until its data or its
@@ -159,12 +158,12 @@ export class ExpiredZnodes {
    * Removes and returns the path of a znode that is due; `undefined` if there is none.
    *
    * @param isFull True if the state is at its size limit. The implicit parents of refused writes
-   *   are then not kept for `BURST_MS`, because they use up the reserve (state-size.ts).
+   *   are then not kept for `UNUSED_MS`, because they use up the reserve (state-size.ts).
    */
   take(isFull = false): string | undefined {
     for (let path = this.#due.shift(); path !== undefined; path = this.#due.shift()) {
       const ageMs = Math.abs(this.#checkedAt - (this.#unused.get(path) ?? Infinity))
-      const isAwaited = !isFull && this.#unused.size > UNUSED_MAX && ageMs < BURST_MS
+      const isAwaited = !isFull && ageMs < UNUSED_MS
       if (!isAwaited && !this.#used.has(path) && !this.#usedBefore.has(path)) return path
       this.recheck(path)
     }

@@ -1,7 +1,7 @@
 // A client with long round trips, while a replica keeps changing the same job or schedule.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
-import { Queue } from '../../../../lib/recipes/index.js'
+import { Lock, Queue, Store } from '../../../../lib/recipes/index.js'
 import { finished } from '../../../contracts/stage.js'
 import { simulated } from '../../client/simulated.js'
 import { codeOf } from '../support.js'
@@ -9,7 +9,7 @@ import { codeOf } from '../support.js'
 async function queues(t: ExecutionContext, distanceMs: number) {
   const { world, machine, client, other } = await simulated(t)
   machine.distanceMs = distanceMs
-  return { world, near: new Queue(other, '/jobs'), far: new Queue(client, '/jobs') }
+  return { world, client, near: new Queue(other, '/jobs'), far: new Queue(client, '/jobs') }
 }
 
 test('a distant client changes and removes a schedule that is due every second', async (t) => {
@@ -108,3 +108,36 @@ test('a job whose values are deleted before a client can read them holds up no o
 function isLetter(data: string): boolean {
   return /^[a-z]$/.test(data)
 }
+
+/** Each answer waits for the busy copy, so the client needs seconds to use a new parent. */
+async function besideWriter(t: ExecutionContext) {
+  const { world, client, near, far } = await queues(t, 600)
+  const untilDone = async (isDone: () => boolean): Promise<void> => {
+    for (let round = 0; round < 400 && !isDone(); round += 1) {
+      await near.put(String(round), { id: 'busy', replace: true, delay: 1_000_000 })
+      await world.advance(300)
+    }
+    t.true(isDone())
+  }
+  return { client, near, far, untilDone }
+}
+
+test('a distant client starts a job although its queue is written all the time', async (t) => {
+  const { near, far, untilDone } = await besideWriter(t)
+  let hasRun = false
+  await near.put('a')
+  void far.consume(() => void (hasRun = true))
+  await untilDone(() => hasRun)
+})
+
+test('a distant client of a busy queue gets a new lock and writes a new store', async (t) => {
+  const { client, far, untilDone } = await besideWriter(t)
+  let isDone = false
+  void far.consume(() => undefined)
+  const calls = [
+    new Lock(client, '/locks/a/b').acquire(),
+    new Store(client, '/stores/a').set('a', 1),
+  ]
+  void Promise.all(calls).then(() => (isDone = true))
+  await untilDone(() => isDone)
+})
