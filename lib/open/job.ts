@@ -18,24 +18,11 @@ export interface JobHost extends AttemptListener {
  */
 export class Job<T = unknown> extends QueueItem<Coordinator> {
   readonly #host: JobHost
-  readonly #attempt: Attempt
 
   /** @internal */
   constructor(attempt: Attempt, attemptsMax: number, host: JobHost) {
     super(attempt, attemptsMax, host)
     this.#host = host
-    this.#attempt = attempt
-  }
-
-  /**
-   * Unlike the return of the function, this is a call, which must not overtake earlier ones.
-   *
-   * @internal
-   */
-  override done(): Promise<void> {
-    const done = super.done()
-    this.#attempt.holder.queue.writes.orderLast()
-    return done
   }
 
   /**

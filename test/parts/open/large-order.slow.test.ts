@@ -1,6 +1,7 @@
 // Which writes of a process wait for its large value in the same store or queue, and which do not.
 import test from 'ava'
 import type { SharedStore } from '../../../lib/index.js'
+import { Queue } from '../../../lib/recipes/index.js'
 import { MIB, digestOf, isUploading, textOf } from '../recipes/log/large-support.js'
 import { withVoters } from './support.js'
 
@@ -106,6 +107,20 @@ for (const end of ['done', 'requeue', 'bury'] as const) {
     t.is((await two.queue('q').get('next'))?.state, 'delayed')
   })
 }
+
+inBoth(
+  test.serial,
+  'done of the class Queue waits for an earlier large job',
+  async (t, { two, zk }) => {
+    const queue = new Queue(zk, QUEUE)
+    await queue.put('first')
+    const item = await queue.takeLocked()
+    const adding = queue.put(LARGE, { delay: 60_000 })
+    await item.done()
+    t.like(await two.queue('q').counts(), { delayed: 1 })
+    await adding
+  },
+)
 
 inBoth(test.serial, 'a failure waits for the large update of its job', async (t, { one }) => {
   const queue = one.queue<string>('q').withResults<string>()

@@ -183,12 +183,6 @@ export class JobWrites extends LogWrites<JobWrite, Result> {
     if (last instanceof Read) last.goesFirst = true
   }
 
-  /** Gives the last write the order of the program's calls. */
-  orderLast(): void {
-    const { last } = this.waiting
-    if (last instanceof JobWrite) last.isCalled = true
-  }
-
   submit(command: JobWrite['command'], payload?: Payload, limits: CallLimits = {}): JobWrite {
     const { failure } = this.#copy
     const answer = new BatchedCall<unknown>(

@@ -168,8 +168,10 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
     const attempt = this.#attempt
     if (this.#hasTimedOut) throw attempt.interruption
     const { startedAt } = attempt.run
-    const isRemoved = await attempt.succeed(() => JSON.stringify({ startedAt })).result
-    if (isRemoved === true) this.#listener?.onCompleted(this)
+    const write = attempt.succeed(() => JSON.stringify({ startedAt }))
+    // Unlike the return of a job's function, this is a call, which must not overtake earlier ones.
+    write.isCalled = true
+    if ((await write.result) === true) this.#listener?.onCompleted(this)
   }
 
   /**
