@@ -501,8 +501,10 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
   }
 }
 
-function joinsBatch(call: LogWrite, writes: readonly LogWrite[]): boolean {
-  return call.isAttached === true && writes.length > 0 && writes[0]!.ops === undefined
+/** A read after an attached write joins too, or else it would keep further ones out. */
+function joinsBatch(call: LogWrite | Read, writes: readonly LogWrite[]): boolean {
+  if (writes.length === 0 || writes[0]!.ops !== undefined) return false
+  return (call instanceof Read ? writes.at(-1)! : call).isAttached === true
 }
 
 function isOwner({ isAttached }: LogWrite, index: number): boolean {

@@ -91,6 +91,7 @@ test.serial('large results take no more than the share of their queue', async (t
 for (const [kind, bytes, others] of [
   ['fills a batch', 200_000, 0],
   ['is written in chunks', 2 * MIB, 0],
+  ['is one of an addAll that fills half a request', 1, 500],
   ['is one of a long addAll', 1, 1100],
   ['is added during an outage', 1, 0],
 ] as const) {
@@ -109,6 +110,28 @@ for (const [kind, bytes, others] of [
     const adding = queue.addAll([{ value: textOf(bytes), id: 'a' }, ...later])
     t.is((await Promise.all([adding, queue.result('a')]))[1], bytes)
   })
+}
+
+for (const [count, bytes] of [
+  [3, 100_000],
+  [1500, 1],
+] as const) {
+  test.serial(
+    `result beats a faster worker to each of ${count} jobs of ${bytes} bytes`,
+    async (t) => {
+      const { machine, client, other } = await simulated(t, { size: 1 })
+      const queue = (await open({ session: client, timeout: 60_000 })).queue<string>('q')
+      const near = (await open({ session: other })).queue<string>('q')
+      near.work((value) => value.length, { concurrency: 1000 })
+      await queue.add('', { delay: 600_000 })
+      machine.delayMs = { up: 100, down: 100 }
+      const jobs = Array.from({ length: count }, (_, id) => ({ value: textOf(bytes), id: `${id}` }))
+      const adding = queue.addAll(jobs)
+      const results = await Promise.all(jobs.map(({ id }) => queue.result(id).catch(String)))
+      t.deepEqual([...new Set(results)], [bytes])
+      await adding
+    },
+  )
 }
 
 test.serial('a waiting result lets an add time out without effect in an outage', async (t) => {

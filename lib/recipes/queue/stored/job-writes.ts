@@ -401,7 +401,8 @@ function bytesAtMost(command: Command, payload: Payload | undefined): number {
   let bytes = COMMAND_BYTES + payloadBytes + Math.min(payloadBytes, RECORD_NOTE_BYTES_MAX)
   for (const field of command) {
     if (typeof field === 'string') bytes += 6 * field.length
-    else if (typeof field === 'object' && field !== null) bytes += 3 * JSON.stringify(field).length
+    else if (typeof field === 'object' && field !== null)
+      bytes += Buffer.byteLength(JSON.stringify(field))
   }
   return bytes
 }
