@@ -25,7 +25,12 @@ export class ClientSequence {
    * The position of the last batch, while the server has yet to confirm that the next sequence
    * number is greater.
    */
-  unconfirmed: { readonly position: number } | undefined
+  unconfirmed: { readonly position: number; readonly znode: string } | undefined
+  /**
+   * The znode whose numbers the server has confirmed for good. A client of a busy log reloads more
+   * often than it could ask again.
+   */
+  #confirmed: string | undefined
   /**
    * The czxid of the znode, once it is known to be near the end of Apache ZooKeeper's sequence
    * numbers.
@@ -65,7 +70,13 @@ export class ClientSequence {
   checkPosition(position: number, stat: Stat | undefined): void {
     const isLow = stat !== undefined && nextNumberOf(stat) <= position && !this.isExhausted(stat)
     this.nextPosition = Infinity
-    this.unconfirmed = isLow ? { position } : undefined
+    const znode = this.#idOf(stat)
+    this.unconfirmed = isLow && znode !== this.#confirmed ? { position, znode } : undefined
+  }
+
+  /** A new session may be that of another ensemble, whose zxids start again. */
+  #idOf(stat: Stat | undefined): string {
+    return `${this.#session.id} ${stat?.czxid}`
   }
 
   /**
@@ -75,11 +86,16 @@ export class ClientSequence {
    */
   async confirm(stat: Stat, unconfirmed: ClientSequence['unconfirmed']): Promise<void> {
     this.#checkExhaustion(stat)
-    if (unconfirmed === undefined || unconfirmed !== this.unconfirmed) return
+    if (unconfirmed === undefined) return
     let next = this.isExhausted(stat) ? Infinity : nextNumberOf(stat)
     const mayHaveWrapped =
       unconfirmed.position >= SEQUENCE_MODULUS / 2 && next <= unconfirmed.position
     if (mayHaveWrapped && !this.#session.origin.isZooKeeper()) next = await this.#probeNumber()
+    // An import that loses the number deletes no child, and it may still be adding batches.
+    const isFinal = stat.cversion !== stat.numChildren && next > unconfirmed.position
+    if (isFinal && next < Infinity && unconfirmed.znode === this.#idOf(stat))
+      this.#confirmed = unconfirmed.znode
+    if (this.unconfirmed?.znode === this.#confirmed) this.unconfirmed = undefined
     if (unconfirmed !== this.unconfirmed || Number.isNaN(next)) return
     if (next <= unconfirmed.position) this.nextPosition = next
     this.unconfirmed = undefined

@@ -45,8 +45,8 @@ test('sequence numbers run out only at ZooKeeper, and only for that znode', (t) 
 })
 
 test('only a current answer of the server confirms a low sequence number', async (t) => {
-  const sequence = sequenceOf(true)
   for (const stat of [undefined, statOf(6)]) {
+    const sequence = sequenceOf(true)
     sequence.checkPosition(5, stat)
     t.is(sequence.unconfirmed, undefined)
   }
@@ -56,12 +56,31 @@ test('only a current answer of the server confirms a low sequence number', async
     [HALF, 1, 1],
     [2 ** 48, ZOOKEEPER_SEQUENCE_HIGH, Infinity],
   ] as const) {
+    const sequence = sequenceOf(true)
     sequence.checkPosition(position, statOf(5))
-    await sequence.confirm(statOf(0), { position })
+    await sequence.confirm(statOf(0), { ...sequence.unconfirmed! })
     t.like(sequence, { nextPosition: Infinity, unconfirmed: { position } })
     await sequence.confirm(statOf(next), sequence.unconfirmed)
     t.like(sequence, { nextPosition, unconfirmed: undefined })
   }
+})
+
+test('a confirmed sequence number holds for its znode and session, unless an import runs', async (t) => {
+  const isAskedAgain = async (answer: Stat, later = statOf(5), id = 1): Promise<boolean> => {
+    const session = fakeSession({ origin: { isZooKeeper: () => true }, id: 1 })
+    const sequence = new ClientSequence(keySetOf(session))
+    sequence.checkPosition(5, statOf(5))
+    await sequence.confirm(answer, sequence.unconfirmed)
+    Object.assign(session, { id })
+    sequence.checkPosition(9, later)
+    return sequence.unconfirmed !== undefined
+  }
+  t.false(await isAskedAgain(statOf(6)))
+  t.true(await isAskedAgain(statOf(5)))
+  t.true(await isAskedAgain(statOf(6, 2)))
+  t.true(await isAskedAgain(statOf(6), statOf(5, 2)))
+  t.true(await isAskedAgain(statOf(6), statOf(5), 2))
+  t.true(await isAskedAgain({ ...statOf(6), cversion: 6, numChildren: 6 }))
 })
 
 test("a probe finds a gateway's sequence number that may have wrapped", async (t) => {

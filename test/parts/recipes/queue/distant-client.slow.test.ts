@@ -141,3 +141,17 @@ test('a distant client of a busy queue gets a new lock and writes a new store', 
   void Promise.all(calls).then(() => (isDone = true))
   await untilDone(() => isDone)
 })
+
+test('a distant client writes a store that is compacted after every few round trips', async (t) => {
+  const { world, machine, client, other } = await simulated(t, { size: 1 })
+  machine.distanceMs = 20
+  const [near, far] = [new Store(other, '/store'), new Store(client, '/store')]
+  const value = 'x'.repeat(100_000)
+  let written = 0
+  for (let round = 0; round < 600 && written < 3; round += 1) {
+    if (round % 10 === 0) void far.set('far', round).then(() => (written += 1))
+    await near.set('near', value)
+    await world.advance(8)
+  }
+  t.true(written >= 3)
+})
