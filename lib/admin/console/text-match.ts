@@ -17,6 +17,8 @@ const TOKEN = /^\s+|\s+$|[[\]{}:,]|[^\s[\]{}:,]+/g
 const NOT_ASCII = /[^\0-\x7f]/g
 /** The escapes of a longer text would make the RegExp slow to compile, and then too large. */
 const ESCAPED_LENGTH_MAX = 300
+/** Only this many tokens of a text are compared, because V8 takes seconds to compile thousands. */
+const TOKENS_MAX = 300
 
 /**
  * Returns a predicate that accepts a path or a name if it contains the text, before or after
@@ -56,7 +58,7 @@ export function dataPattern(text: string): RegExp {
 function sourceOf(text: string, form: (token: string) => string): string {
   let source = ''
   let [last, end] = ['', 0]
-  for (const { 0: token, index } of text.matchAll(TOKEN)) {
+  for (const { 0: token, index } of [...text.matchAll(TOKEN)].slice(0, TOKENS_MAX)) {
     const least = PUNCTUATION.test(last) || PUNCTUATION.test(token) ? 0 : 1
     source += (index > end ? `${WHITE_SPACE}{${least},1000}` : '') + form(token)
     ;[last, end] = [token, index + token.length]

@@ -411,6 +411,9 @@ test('a search finds text as the Data panel shows it, and as a person spells it'
     t.deepEqual(await found(text), ['/a'], text)
   for (const text of ['"limit": 46', 'lim it', 'ü: '.repeat(3333), '\\'.repeat(10_000)])
     t.deepEqual(await found(text), [], text.slice(0, 20))
+  await zk.create('/c', 'word '.repeat(300))
+  t.deepEqual(await found(`${'word '.repeat(300)}more`), ['/c'])
+  t.deepEqual(await found(`${'word '.repeat(299)}more`), [])
 })
 
 test('filters ignore the letter case, and ids the spaces around them', async (t) => {
