@@ -27,10 +27,12 @@ export class ClientSequence {
    */
   unconfirmed: { readonly position: number; readonly znode: string } | undefined
   /**
-   * The znode whose numbers the server has confirmed for good. A client of a busy log reloads more
-   * often than it could ask again.
+   * The znode whose numbers the server has confirmed. A client of a busy log reloads more often
+   * than it could ask again.
    */
   #confirmed: string | undefined
+  /** The argument of the last `checkPosition`. */
+  #checkedPosition = -Infinity
   /**
    * The czxid of the znode, once it is known to be near the end of Apache ZooKeeper's sequence
    * numbers.
@@ -70,6 +72,9 @@ export class ClientSequence {
   checkPosition(position: number, stat: Stat | undefined): void {
     const isLow = stat !== undefined && nextNumberOf(stat) <= position && !this.isExhausted(stat)
     this.nextPosition = Infinity
+    // A log that does not advance may have been emptied for an import, or have got too low a batch.
+    if (position <= this.#checkedPosition) this.#confirmed = undefined
+    this.#checkedPosition = position
     const znode = this.#idOf(stat)
     this.unconfirmed = isLow && znode !== this.#confirmed ? { position, znode } : undefined
   }

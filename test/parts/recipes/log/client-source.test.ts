@@ -83,6 +83,17 @@ test('a confirmed sequence number holds for its znode and session, unless an imp
   t.true(await isAskedAgain({ ...statOf(6), cversion: 6, numChildren: 6 }))
 })
 
+test('a reload that finds no later position voids a confirmed sequence number', async (t) => {
+  for (const position of [-1, 5]) {
+    const sequence = sequenceOf(true)
+    sequence.checkPosition(5, statOf(5))
+    await sequence.confirm(statOf(6), sequence.unconfirmed)
+    sequence.checkPosition(position, statOf(5))
+    sequence.checkPosition(9, statOf(5))
+    t.like(sequence.unconfirmed, { position: 9 })
+  }
+})
+
 test("a probe finds a gateway's sequence number that may have wrapped", async (t) => {
   const deleted: string[] = []
   const probe = async (

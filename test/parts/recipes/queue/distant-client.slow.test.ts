@@ -155,3 +155,27 @@ test('a distant client writes a store that is compacted after every few round tr
   }
   t.true(written >= 3)
 })
+
+test('a distant client notices an import into a store whose znodes were deleted', async (t) => {
+  const { world, machine, client, other } = await simulated(t, { size: 1 })
+  machine.distanceMs = 20
+  const session = await other.replica.openSession()
+  const [near, far] = [new Store(session, '/store'), new Store(client, '/store')]
+  let written = 0
+  for (let round = 0; round < 600 && written < 3; round += 1) {
+    if (round % 10 === 0) void far.set('far', round).then(() => (written += 1))
+    await near.set('near', 'x'.repeat(100_000))
+    await world.advance(8)
+  }
+  await world.advance(10_000)
+  // Its copy would repair the store.
+  await session.close()
+  const { children } = await client.getChildren('/store')
+  for (const name of children) await client.delete(`/store/${name}`)
+  await client.create('/store/store-batch-0000100000', '{"format":1,"seen":0,"commands":[]}')
+  await world.advance(1000)
+  for (const value of ['first', 'second']) await far.set('far', value)
+  // Without a compaction, new batches would be applied before the imported one.
+  t.is(await client.exists('/store/store-batch-0000100000'), null)
+  t.is(await far.get('far'), 'second')
+})
