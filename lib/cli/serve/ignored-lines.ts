@@ -150,7 +150,11 @@ function whyTlsIsOff(key: string, { settings, servers, flags }: Circumstances): 
 function whyStoreIsUnused(key: string, { settings, flags }: Circumstances): string | undefined {
   const [, prefix, store, part] = /^(ssl\.(?:quorum\.)?)(key|trust)Store\.(.*)$/.exec(key) ?? []
   if (prefix === undefined) return undefined
-  const isReplaced = flags.has('tls-cert') && flags.has('tls-key')
+  // If the file's trust store counts, its password opens the key of the flag (tls-flags.ts).
+  const isMerged =
+    !flags.has('tls-ca') && settings.text(`${prefix}trustStore.location`) !== undefined
+  const isKept = store === 'trust' || (isMerged && key.includes('.password'))
+  const isReplaced = flags.has('tls-cert') && flags.has('tls-key') && !isKept
   if (isReplaced && settings.text(`${prefix}keyStore.location`) !== undefined)
     return '--tls-cert and --tls-key override it'
   if (part === 'password' && settings.text(`${key}Path`) !== undefined) return `${key}Path is set`

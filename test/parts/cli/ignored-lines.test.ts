@@ -37,7 +37,8 @@ const IGNORED: readonly (readonly [lines: string, keys: string, flags?: string])
     'ssl.trustStore.password ssl.protocol',
   ],
   [`${SECURE}ssl.keyStore.password=x\nssl.keyStore.passwordPath=/p`, 'ssl.keyStore.password'],
-  [SECURE, 'ssl.keyStore.location ssl.trustStore.location', 'tls-cert tls-key'],
+  [`${SECURE}ssl.keyStore.password=x`, 'ssl.keyStore.location', 'tls-cert tls-key'],
+  [SECURE, 'ssl.keyStore.location ssl.trustStore.location', 'tls-cert tls-key tls-ca'],
   [SECURE, 'ssl.trustStore.location', 'tls-ca'],
   ['maxSessionTimeout=9000', 'clientPort maxSessionTimeout', 'client-port session-timeout'],
 ]

@@ -350,8 +350,9 @@ test('a key without an effect is named with the reason', (t) => {
     ['ssl.keyStore.location=x', 'secureClientPort is not set'],
     ['ssl.keyStore.location=x client.portUnification=true', undefined, 'tls-cert'],
     [store, undefined, 'tls-cert tls-key'],
+    [`${store} ssl.keyStore.location=x`, undefined, 'tls-cert tls-key'],
     [
-      `${store} ssl.keyStore.location=x`,
+      `ssl.keyStore.location=x ${store}`,
       '--tls-cert and --tls-key override it',
       'tls-cert tls-key',
     ],
