@@ -239,6 +239,19 @@ test('TLS for clients is at the only port, at both, or at a second one', (t) => 
   })
 })
 
+test('flags for the key store do not turn off the clientAuth of a zoo.cfg', (t) => {
+  const pair = { 'tls-cert': 'c', 'tls-key': 'k' }
+  const lines = 'dataDir=/nowhere\nsecureClientPort=2\nssl.clientAuth='
+  t.throws(() => plan(t, `${lines}need`, pair), { message: /trustStore\.location is not set/ })
+  t.throws(() => plan(t, `${lines}want`, pair), { message: /expected need or none/ })
+  t.like(plan(t, `${lines}need`, { ...pair, 'tls-ca': 'a' }).gateway.tls, { ca: 'a' })
+  for (const made of [
+    plan(t, `${lines}none`, pair),
+    plan(t, `${lines}need`, { ...pair, 'tls-client-auth': 'none' }),
+  ])
+    t.like(made.gateway.tls, { cert: 'c', ca: undefined })
+})
+
 test('a client refuses a certificate without its key, or without an authority', (t) => {
   const pem = file(t, '-----BEGIN ')
   for (const [names, message] of [
