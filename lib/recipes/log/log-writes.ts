@@ -501,9 +501,12 @@ export abstract class LogWrites<Write extends LogWrite, Result> {
   }
 }
 
-/** A read after an attached write joins too, or else it would keep further ones out. */
+/**
+ * A batch exceeds its usual size only to keep attached writes with the write that they follow. A
+ * read after an attached write joins too, or else it would keep further ones out.
+ */
 function joinsBatch(call: LogWrite | Read, writes: readonly LogWrite[]): boolean {
-  if (writes.length === 0 || writes[0]!.ops !== undefined) return false
+  if (writes.every(({ isAttached }) => isAttached) || writes[0]!.ops !== undefined) return false
   return (call instanceof Read ? writes.at(-1)! : call).isAttached === true
 }
 
