@@ -10,5 +10,7 @@ const exec = new URL('./service.js', import.meta.url)
 const workers = await startWorkers({ workers: 4, exec, env: { COOKIE_SECRET } })
 console.log(`4 workers serve http://127.0.0.1:${port}`)
 
-process.on('SIGHUP', () => void workers.restart().catch(console.error))
+process.on('SIGHUP', () => {
+  workers.restart().then(() => console.log('deployed'), console.error)
+})
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => void workers.close())

@@ -131,10 +131,13 @@ inChromium(
     t.is(await page.until('document.querySelector(".items bdi")?.textContent'), name)
 
     // The znodes of a queue are not deleted without a warning.
-    await page.until('location.hash = "#znodes?path=/mails&filter=segment"')
+    await new Queue(zk, '/unchanged').put('a value')
+    await page.until('location.hash = "#znodes?path=/unchanged&filter=segment"')
     await page.until('document.querySelector(".list")?.textContent.includes("values of jobs")')
     await page.until('(document.querySelector(".list a").click(), true)')
-    await page.until('document.querySelector("main").textContent.includes("of the queue /mails")')
+    await page.until(
+      'document.querySelector("main").textContent.includes("of the queue /unchanged")',
+    )
     await page.until(press('Delete'))
     await page.until('document.querySelector("dialog").textContent.includes("loses that data")')
     await page.until(press('Cancel'))

@@ -221,6 +221,7 @@ export async function restartAndEnd(t: ExecutionContext, shop: Shop): Promise<vo
     if (pid !== undefined && !before.includes(Number(pid))) renewed.add(pid)
     return renewed.size === shop.size
   })
+  await primary.said('deployed', RECOVERY_MS)
   await load.end(shop.ports)
   const failed = load.answers.filter(({ status }) => status !== 200 && status !== 202)
   t.deepEqual(failed.slice(0, 3), [])
