@@ -24,8 +24,22 @@ export type Scope = Pick<ExecutionContext, 'teardown'>
  */
 export function temporaryDirectory(scope: Scope, parent: string = tmpdir()): string {
   const directory = mkdtempSync(join(realpathSync.native(parent), 'vivarium-system-'))
-  scope.teardown(() => rmSync(directory, { recursive: true, force: true, maxRetries: 5 }))
+  scope.teardown(() => eventually(`${directory} is removed`, () => tryToRemove(directory)))
   return directory
+}
+
+/**
+ * The workers of a killed primary run for a moment longer, and may create files during the removal.
+ * The option `maxRetries` does not delete those.
+ */
+function tryToRemove(directory: string): boolean {
+  try {
+    rmSync(directory, { recursive: true, force: true, maxRetries: 5 })
+    return true
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ENOTEMPTY') throw error
+    return false
+  }
 }
 
 export function pause(ms: number): Promise<void> {
