@@ -44,7 +44,7 @@ export function clientTls(flags: TlsFlags): TlsOptions | undefined {
  * | `--tls-cert` and `--tls-key` | zoo.cfg counts, and each flag overrides one of its settings |
  * |---|---|
  * | at most one is given | if it enables TLS for clients or for members |
- * | both are given | if it names a trust store or needs one, and there is no `--tls-ca` |
+ * | both are given | for each of the two for which it enables TLS, unless there is `--tls-ca` |
  *
  * Otherwise only the flags count.
  *
@@ -64,7 +64,7 @@ export function mergeTlsWithZooCfg(
   const zooCfgCounts = (prefix: keyof typeof isEnabled): boolean =>
     cert === undefined || key === undefined
       ? isEnabled['ssl.'] || isEnabled['ssl.quorum.']
-      : isEnabled[prefix] && keys.asksForCertificates(prefix) && ca === undefined
+      : isEnabled[prefix] && ca === undefined
   const mergedClients = (): TlsOptions | undefined =>
     isEnabled['ssl.'] ? keys.clients({ ...given, auth: clientAuthOf(flags) }) : undefined
   return {

@@ -30,8 +30,6 @@ export interface TlsSettings {
    * @throws Failure if these settings are incomplete or invalid.
    */
   readonly members: ((overrides?: TlsOverrides) => MemberTlsOptions) | undefined
-  /** True if zoo.cfg names a trust store, or sets `clientAuth` to anything but `none`. */
-  asksForCertificates(prefix: Prefix): boolean
 }
 
 /** Values from the command line. Each overrides the corresponding setting of zoo.cfg. */
@@ -91,9 +89,6 @@ export function tlsSettingsOf(
     isPortUnified,
     clients: (overrides = {}) => storesOf(settings, 'ssl.', readFile, overrides),
     members: isSecure ? members : undefined,
-    asksForCertificates: (prefix) =>
-      settings.text(`${prefix}trustStore.location`) !== undefined ||
-      (settings.text(`${prefix}clientAuth`)?.toLowerCase() ?? 'none') !== 'none',
   }
 }
 

@@ -243,6 +243,10 @@ test('flags for the key store do not turn off the clientAuth of a zoo.cfg', (t) 
   const pair = { 'tls-cert': 'c', 'tls-key': 'k' }
   const lines = 'dataDir=/nowhere\nsecureClientPort=2\nssl.clientAuth='
   t.throws(() => plan(t, `${lines}need`, pair), { message: /trustStore\.location is not set/ })
+  // The default is `need`, as in ZooKeeper.
+  t.throws(() => plan(t, 'dataDir=/nowhere\nsecureClientPort=2', pair), {
+    message: /trustStore\.location is not set/,
+  })
   t.throws(() => plan(t, `${lines}want`, pair), { message: /expected need or none/ })
   t.like(plan(t, `${lines}need`, { ...pair, 'tls-ca': 'a' }).gateway.tls, { ca: 'a' })
   for (const made of [
