@@ -39,6 +39,11 @@ export function warn(message: string): void {
   Reflect.set(thread, UNDELIVERED, delivery)
 }
 
+/** For a listener of `exit`, after which there is no next tick. */
+export function warnAtExit(message: string): void {
+  process.emit('warning', Object.assign(new Error(escaped(message)), { name: 'VivariumWarning' }))
+}
+
 /**
  * Node emits a warning in the next tick, and a program may exit before that. So each shutdown
  * awaits this function last.

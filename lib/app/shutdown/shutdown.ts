@@ -8,7 +8,7 @@ import { isError } from '../../core/base/kind.js'
 import { performance, setInterval } from '../../shell/time/real-time.js'
 import { ignore } from '../api/ignored-errors.js'
 import { Log } from '../api/log.js'
-import { warn, warningsDelivered } from '../api/warning.js'
+import { warn, warnAtExit, warningsDelivered } from '../api/warning.js'
 import type { Coordinator } from '../session/coordinator.js'
 import { replicasToSave } from '../session/last-saves.js'
 import { TIMEOUT_MS_MAX } from '../session/lifecycle/session-chain.js'
@@ -69,6 +69,14 @@ async function exitAfterOutput(code: typeof process.exitCode): Promise<void> {
     .map((stream) => new Promise((resolve) => stream.write('', resolve)))
   await settlesWithin(OUTPUT_MS_MAX, Promise.allSettled(writes))
   process.exit(code)
+}
+
+/** Another listener of the signal, such as that of Next.js, may exit in the middle of the shutdown. */
+function onExitBeforeSave(code: number): void {
+  if (code === 0) process.exitCode = 1
+  warnAtExit(
+    'the process has exited before its last save to the archive, so keep its data directory. Remove other listeners that exit on the signal; for Next.js, set NEXT_MANUAL_SIG_HANDLE=true',
+  )
 }
 
 export class Shutdown {
@@ -138,6 +146,9 @@ export class Shutdown {
     tolerateUncaughtErrors(this.#fail)
     tolerateBrokenOutput()
     if (this.#worker) outlivePrimary(this.#worker)
+    // A primary reports this itself, and knows whether another worker will save.
+    if (replicasToSave().size > 0 && supervision() === undefined)
+      process.on('exit', onExitBeforeSave)
     // Without this timer, Node could exit with 0 between two steps.
     setInterval(() => undefined, CLEANUP_MS_MIN)
     void this.#run()
@@ -168,6 +179,7 @@ export class Shutdown {
       return session.drain({ timeout }).catch(this.#report)
     })
     await Promise.all(drains)
+    process.off('exit', onExitBeforeSave)
     // A job that was cut off runs again, but a request or a write is lost.
     if (hasCutOffRequests || sessions.some(({ jobs }) => jobs.all.hasCutOffWrites))
       this.#hasFailed = true

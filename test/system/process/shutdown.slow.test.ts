@@ -411,3 +411,21 @@ test.serial('a replica that opens during the cleanup makes its last save', async
   await using restored = await open({ dir, archive })
   t.is(await restored.store('orders').get('a'), 'paid')
 })
+
+test.serial('an exit before the last save is a failure, and one after it is none', async (t) => {
+  const ends = []
+  for (const exit of [
+    "gracefulShutdown(saved); process.on('SIGTERM', () => process.exit(0))",
+    'gracefulShutdown(saved, { cleanup: () => process.exit(0), timeout: 100_000 })',
+  ]) {
+    const { child } = await start(
+      t,
+      `const saved = await open({ dir: 'saved', archive: ${JSON.stringify(temporaryDirectory(t))} })
+      await saved.store('orders').set('a', 'paid')
+      process.on('warning', ({ message }) => /before its last save/.test(message) && log('unsaved'))
+      ${exit}`,
+    )
+    ends.push(await stop(child))
+  }
+  t.deepEqual(ends, [[1, 'unsaved'], [0]])
+})
