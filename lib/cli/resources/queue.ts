@@ -14,7 +14,7 @@ import { fetchQueueNames } from '../../recipes/queue/stored/worker-format.js'
 import type { BulkOptions } from '../../recipes/queue/bulk-changes.js'
 import type { QueueCounts, QueueState } from '../../recipes/queue/listed-item.js'
 import { Queue } from '../../recipes/queue/queue.js'
-import { isSet, flagValues } from '../command.js'
+import { flagValues } from '../command.js'
 import { usageFailure } from '../failure.js'
 import { confirmDeletion } from '../confirm.js'
 import { ErrorGroups, matchesError } from './error-groups.js'
@@ -163,12 +163,9 @@ async function retry(resource: Resource): Promise<void> {
   await noteIfPaused(resource)
 }
 
-/**
- * Deletes only the items that the confirmation prompt has counted. With `--yes` and no filter,
- * items that arrived since are deleted too, but never one with an error that was not shown.
- */
+/** Deletes only the items that it has counted, and none with an error that it has not shown. */
 async function clear(resource: Resource, state: Exclude<State, 'running'>): Promise<void> {
-  const { name, flags, output, signal } = resource
+  const { name, output, signal } = resource
   const items = await matchingErrors(resource, state)
   const counts = new Map<string, number>()
   for (const error of items.values())
@@ -178,10 +175,8 @@ async function clear(resource: Resource, state: Exclude<State, 'running'>): Prom
     const what = `${pluralize(items.size, nounOf(state))} of ${titleOf(resource)}`
     await confirmDeletion(resource, what, rowsText(errors.map(errorRowOf)))
   }
-  const isUncounted = isSet(flags, 'yes') && !isFiltered(resource)
   const filter = (job: Job): boolean =>
-    (isUncounted || items.has(identityOf(job))) &&
-    (job.error === undefined || counts.has(job.error))
+    items.has(identityOf(job)) && (job.error === undefined || counts.has(job.error))
   const onProgress = (done: number, total: number): void => output.progress('clearing', done, total)
   const deleted = await queueOf(resource).clear(state, { filter, onProgress, signal })
   output.result({ name, deleted, errors }, () => `deleted ${pluralize(deleted, nounOf(state))}\n`)
