@@ -2,8 +2,7 @@
 import test from 'ava'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { root } from './named-tests.js'
-import { readPage } from './pages.js'
+import { readPage, root } from './pages.js'
 
 const TROUBLESHOOTING = 'docs/guide/troubleshooting.md'
 

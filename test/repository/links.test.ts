@@ -3,8 +3,7 @@
 import test from 'ava'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { root } from './named-tests.js'
-import { anchorsOf, isBroken, linksOf, pages, readPage } from './pages.js'
+import { anchorsOf, isBroken, linksOf, pages, readPage, root } from './pages.js'
 
 const NAMED_PAGE = /\b(docs\/[\w/-]+\.md)(?:#([\w-]+))?/g
 

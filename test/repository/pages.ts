@@ -1,8 +1,9 @@
 /** The Markdown files of the repository, and their links. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { root } from './named-tests.js'
-import { slashed } from '../support.js'
+import { rootPath, slashed } from '../support.js'
+
+export const root: string = rootPath()
 
 const FOLDERS = ['docs', 'examples', 'benchmarks', 'lib', 'test']
 const CODE_BLOCK = /^ *```[^]*?^ *```/gm
