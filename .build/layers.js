@@ -122,6 +122,7 @@ export const LAYERS = {
   'shell/dns': { packages: [NODE], only: ['shell/time'] },
   'shell/tls': { packages: [NODE] },
   'shell/jute': { only: COMMON },
+  // Decoders validate their input by the rules in `COMMON`, so that each rule exists only once.
   'shell/wire': {
     packages: ['node:buffer', 'msgpackr/pack'],
     onlyTypes: [...REPLICA, 'core/tree'],

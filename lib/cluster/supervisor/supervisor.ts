@@ -1,6 +1,6 @@
 /**
- * Decides when the processes of workers start and stop. docs/internals/workers.md has its
- * invariants.
+ * Decides when the processes of workers start and stop. docs/internals/workers.md has the
+ * reasons for its rules.
  */
 import { throwIfAborted } from '../../app/api/abort.js'
 import { handledElsewhere } from '../../app/api/ignored-errors.js'

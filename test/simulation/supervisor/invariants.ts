@@ -1,27 +1,70 @@
-/**
- * Compares what the supervisor does and says with what has really happened to its processes.
- * docs/internals/workers.md explains each invariant.
- */
+/** Compares what the supervisor does and says with what has really happened to its processes. */
 import type { Offers } from '../../../lib/cluster/offers.js'
 import type { WorkerStatus } from '../../../lib/cluster/worker-status.js'
 import type { SimulatedProcess as Child } from './process.js'
 import type { Observer, Signal, World } from './world.js'
 
 export type Invariant =
+  /**
+   * After a successful reload, each worker has one process, which has taken over since the call.
+   */
   | 'replaced'
+  /**
+   * A process that takes over has called `ready()`, and offers all that its worker did. The
+   * exceptions are those of `force`, and the memory limit of a program without that call.
+   */
   | 'offers'
+  /** After a successful reload, each process runs the release to which the link led at the call. */
   | 'release'
+  /**
+   * After a successful reload, each process has run with a leader and with all its offers, at least
+   * `minUptime` after the last predecessor's exit.
+   */
   | 'answers'
+  /**
+   * Without `force`, a reload is refused at once exactly if an established worker has never called
+   * `ready()`.
+   */
   | 'refusal'
+  /**
+   * Outside of a close, a worker's process stops only if it is surplus, or beside a successor that
+   * has run for `minUptime` and whose change is still running.
+   */
   | 'takeover'
+  /**
+   * A call that has done its work succeeds exactly if every process that it has stopped has ended
+   * well.
+   */
   | 'stops'
+  /** A process is killed only as docs/internals/workers.md says, and then soon. */
   | 'kill'
+  /**
+   * A worker is listed as sick exactly if it is not ready in time, was restarted three times in
+   * five minutes, is blocked or has no leader for 10 s, or lacks an offer.
+   */
   | 'health'
+  /**
+   * At most one extra process runs, none gets SIGTERM twice, and each worker ends with one process.
+   */
   | 'count'
+  /**
+   * Every call ends once no process is suspended, and a forced reload of a good release heals every
+   * state.
+   */
   | 'progress'
+  /** A close starts nothing, waits for no drain, and leaves no process and no timer. */
   | 'close'
+  /**
+   * A replacement stops no voter that the majority needs while another one lags, as far as the
+   * leader can still report that. Changes stop one voter at a time.
+   */
   | 'majority'
+  /**
+   * Jobs get the time that the call has asked for, and only a later call or a close shortens it.
+   * Only the memory limit counts as their crash.
+   */
   | 'drain'
+  /** Each stop that loses a job names it, and no clean one does. */
   | 'cut-off'
 
 /** The supervisor may notice something this much after its limit. */
@@ -189,9 +232,7 @@ export class Invariants implements Observer {
     this.check('cut-off', isTrue, isNamed ? `${job} was not cut off` : `${job} is lost in silence`)
   }
 
-  /**
-   * Rule 3: a reload has succeeded, or has failed only because of the processes that it stopped.
-   */
+  /** A reload has succeeded, or has failed only because of the processes that it stopped. */
   onReloaded({ before, release }: Call): void {
     const { processes, settings } = this.#world
     // A scaling that has waited for its turn may have begun already.
@@ -234,7 +275,7 @@ export class Invariants implements Observer {
     }
   }
 
-  /** Rule 5. @param slackMs Is added to each limit. */
+  /** @param slackMs Is added to each limit. */
   #sicknessOf(child: Child, slackMs: number): string | undefined {
     const [now, { readyMs }] = [this.#world.now(), this.#world.settings]
     const { restarts, offers, successor } = this.#slots[child.number - 1]!
