@@ -1,4 +1,17 @@
-/** `npm run mutation`: measures which random one-line bugs the tests catch. */
+/**
+ * `npm run mutation`: measures which random one-line bugs, the *mutants*, the tests catch. It needs
+ * git, and does not run on Windows.
+ *
+ * Stryker has no runner for AVA, and does not follow child processes. So only its instrumenter is
+ * used, in version 9, which is the last for Node 20.
+ *
+ * 1. A copy in `dist/mutation/` has the mutants, each behind a switch (instrument.js).
+ * 2. Each test file runs once, to record which tests reach which mutants (coverage.js). The record
+ *    stays until that file, the library or `--in` changes. After other changes, such as of a
+ *    fixture, delete `dist/mutation/`.
+ * 3. Each mutant of the sample meets the tests that reach it, until one fails (trial.js). A test
+ *    that takes much longer than usual counts as failed, so a busy machine can hide a survivor.
+ */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'

@@ -2,6 +2,9 @@
  * The channel `vivarium:request` of `node:diagnostics_channel` publishes the requests of this
  * process's sessions. Without a subscriber, each request costs one check. The Sync methods are not
  * published. If a subscriber throws, Node.js rethrows the error later, outside of this code.
+ *
+ * A request's end is published where its promise is settled. Code that chained to the application's
+ * promise instead would change whether a rejection counts as handled.
  */
 import { tracingChannel } from 'node:diagnostics_channel'
 import type { RequestBody, SessionId } from '../../core/protocol/request.js'

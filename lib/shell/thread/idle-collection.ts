@@ -4,7 +4,7 @@
  * grown, for minutes or for ever.
  *
  * Nothing here changes a flag of V8. The hints to V8 do no harm if it ignores them.
- * docs/internals/performance.md says what each saves.
+ * docs/internals/memory.md says what they save.
  */
 import { performance } from 'node:perf_hooks'
 import { getHeapStatistics } from 'node:v8'

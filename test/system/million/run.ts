@@ -1,8 +1,10 @@
 /**
  * Three workers of `vivarium start` hold a million waiting jobs or keys, with default options. They
  * go through a reload, a kill of the leader, a backup and a restore, and then run or read all. The
- * exit code is 1 if anything is lost, or a call or a command fails. docs/internals/long-runs.md
- * explains the table. Needs Linux.
+ * exit code is 1 if anything is lost, or a call or a command fails. Needs Linux.
+ *
+ * Each phase, command and route prints a row: the time until all workers serve again, the processor
+ * time of all processes, the highest resident memory of any, and the slowest call for other data.
  *
  *   npm run long -- million [--kind jobs|keys] [--count 1000000]
  */

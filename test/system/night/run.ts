@@ -1,7 +1,14 @@
 /**
  * The night: the receiver of a queue's jobs is down, through a deployment and a kill. Then it
  * returns. The exit code is 1 if a process ends, a call fails, or a job is lost or out of order.
- * docs/internals/long-runs.md explains the table.
+ *
+ * Each phase prints the highest figures of any process:
+ *
+ * - `live`, `heap` and `RSS`, in MiB: the application's heap after a collection at the end, that
+ *   heap at any time, and the whole process.
+ * - `block`, in ms: the gap between two firings of a 5 ms timer. `no GC` leaves out V8's garbage
+ *   collections. `on core` also caps it at the thread's processor time, and suits a busy machine.
+ * - `healthy` and the calls, in ms: from the `put` of a healthy job to its run, and of each call.
  *
  *   npm run long -- night [--jobs 100000] [--size 1] [--zookeeper]
  */

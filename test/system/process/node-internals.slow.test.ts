@@ -1,6 +1,6 @@
 /**
  * Undocumented behaviour of Node and V8 that the library relies on. If a test fails on a new Node,
- * docs/internals/package.md says what is affected.
+ * docs/internals/package.md lists the files that are affected.
  */
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
