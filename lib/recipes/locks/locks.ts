@@ -23,7 +23,7 @@ import { contendersOf } from '../common/contenders.js'
 import { quiet, rejectCall, checkRecipeArgs } from '../common/call-lifecycle.js'
 import { mirrored, childrenOf } from '../common/reads.js'
 import type { LockHandle } from '../common/ownership.js'
-import { LocksOrder } from './locks-order.js'
+import { requestInOrder, trackWithdrawal, tryInOrder, whenSent } from './locks-order.js'
 import { isReader, ReadWriteLock, READ_WRITE_RULE } from './read-write-lock.js'
 import { abortable } from '../common/requests.js'
 import { log } from './lock-log.js'
@@ -237,10 +237,10 @@ export class Locks<S extends Coordinator = DefaultSession> {
     const [session, path] = [this.#session, this.path]
     const both = new ReadWriteLock(session, this.#pathOf(name))
     const lock = mode === 'shared' ? both.read : both.write
-    if (ifAvailable) return LocksOrder.tryRequest(session, path, request, () => lock.tryAcquire())
-    const stop = signal && onAbort(signal, () => LocksOrder.onAbort(session, path))
+    if (ifAvailable) return tryInOrder(session, path, request, () => lock.tryAcquire())
+    const stop = signal && onAbort(signal, () => trackWithdrawal(session, path))
     try {
-      const acquiring = LocksOrder.request(session, path, name, () => lock.acquire({ signal }))
+      const acquiring = requestInOrder(session, path, name, () => lock.acquire({ signal }))
       return await abortable(
         acquiring,
         signal,
@@ -254,7 +254,7 @@ export class Locks<S extends Coordinator = DefaultSession> {
   async #query(options: RequestOptions | undefined): Promise<LocksSnapshot> {
     checkRequestOptions(options)
     const session = this.#session
-    const sent = LocksOrder.sent(session, this.path)
+    const sent = whenSent(session, this.path)
     if (sent !== undefined) await abortable(sent, options?.signal)
     return mirrored(session, this.path, 'atomicSubtree', (mirror) => this.#read(mirror, options))
   }

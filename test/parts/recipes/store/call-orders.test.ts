@@ -5,7 +5,8 @@ import { Deferred } from '../../../../lib/app/api/deferred.js'
 import { ReadPauses } from '../../../../lib/recipes/store/local-reads.js'
 import { PendingKeys } from '../../../../lib/recipes/store/pending-keys.js'
 import { ReadRound } from '../../../../lib/recipes/store/read-round.js'
-import { ALL_KEYS, UpdateOrder } from '../../../../lib/recipes/common/update-order.js'
+import { ALL_KEYS } from '../../../../lib/recipes/common/gate.js'
+import { UpdateOrder } from '../../../../lib/recipes/common/update-order.js'
 import { errorWith, fakeSession } from '../fake-session.js'
 
 test('a read waits for the earlier writes of its key and for clear, but not for later ones', async (t) => {
@@ -102,7 +103,7 @@ test('a call waits only for the earlier updates of its key', async (t) => {
       const run = async (): Promise<number> => events.push(call)
       if (call[0] === 'u')
         void order.update(key, undefined, () => run().then(() => events.push('.')))
-      else void order.call(key === '*' ? ALL_KEYS : key, undefined, run)
+      else void order.pass(key === '*' ? ALL_KEYS : key, undefined, run)
     }
     await turn()
     events.push('|')
