@@ -10,7 +10,6 @@ import {
   IDENTITY_UNITS_MAX,
   PASSWORD_BYTES,
   PATH_BYTES_MAX,
-  REQUEST_BYTES_MAX,
 } from '../../core/base/limits.js'
 import type { Acl } from '../../core/protocol/acl.js'
 import { ERRNO, TXN_ERROR_CODES } from '../../core/protocol/error-code.js'
@@ -19,8 +18,6 @@ import { isRetention } from '../../core/protocol/retention.js'
 import type { Retention } from '../../core/protocol/retention.js'
 import { EPOCH_MAX } from '../../core/protocol/zxid.js'
 import type { Epoch, Zxid } from '../../core/protocol/zxid.js'
-import { copyOf } from './slab.js'
-import type { Part } from './slab.js'
 import { WireError } from './wire-error.js'
 
 /** Maximum length of a path in UTF-16 units. The extra 10 leave space for a sequence number. */
@@ -194,16 +191,6 @@ export function wordOf<T>(words: readonly T[], value: unknown): T {
   const word = words[uint32Of(value)]
   if (word === undefined) throw unexpected(`an enum index below ${words.length}`, value)
   return word
-}
-
-/** Returns a copy of a znode's data. A subarray would keep the whole received frame in memory. */
-export function dataOf(value: unknown, copy: Part = copyOf): Uint8Array | undefined {
-  if (value === null || value === undefined) return undefined
-  const bytes = bytesOf(value)
-  if (bytes.length > REQUEST_BYTES_MAX) {
-    throw new WireError(`expected at most ${REQUEST_BYTES_MAX} bytes, found ${bytes.length}`)
-  }
-  return copy(bytes, 0, bytes.length)
 }
 
 /**

@@ -14,7 +14,6 @@ import { BatchWriter, readBatch } from './batch.js'
 import type { BatchFormat } from './batch.js'
 import { list, optional, union } from './codec.js'
 import type { Codec } from './codec.js'
-import { readRequests, writeRequests } from './common-request.js'
 import { readEntries, writeEntries } from './entry.js'
 import {
   booleanOf,
@@ -28,6 +27,7 @@ import {
 } from './field.js'
 import { INCARNATION } from './identity.js'
 import type { Reader } from './reader.js'
+import { readRequests, writeRequests } from './request.js'
 import { Slabs } from './slab.js'
 import { SESSION, SNAPSHOT_TAIL, packZnodes, readKnownZnodes } from './snapshot.js'
 import { decodeTxn } from './txn.js'

@@ -14,7 +14,6 @@ import {
   retentionOf,
   unexpected,
 } from './field.js'
-import type { Fields } from './field.js'
 import type { Packable } from './pack.js'
 import type { Reader } from './reader.js'
 import type { Writer } from './writer.js'
@@ -26,7 +25,7 @@ export function countFields(count: number, { acl, retention }: ZnodeProperties):
   return acl === undefined && retention === undefined ? count : count + FIELDS
 }
 
-/** Like `addProperties`, field by field. */
+/** Writes the ACL and the retention of a create, if either differs from the default. */
 export function writeProperties(writer: Writer, { acl, retention }: ZnodeProperties): void {
   if (acl === undefined && retention === undefined) return
   writer.value(acl && encodeAcl(acl))
@@ -40,38 +39,8 @@ export function readProperties<T extends ZnodeProperties>(
   create: T,
   decodeAcl: typeof aclOf = aclOf,
 ): T {
-  const acl = reader.takesNil() ? undefined : reader.value()
-  const retention = reader.takesNil() ? undefined : reader.number()
-  return withProperties(create, [acl, retention], 0, decodeAcl)
-}
-
-/**
- * Appends the ACL and the retention to the fields of a create, if either differs from the default.
- */
-export function addProperties(fields: Packable[], { acl, retention }: ZnodeProperties): Packable[] {
-  if (acl !== undefined || retention !== undefined) fields.push(acl && encodeAcl(acl), retention)
-  return fields
-}
-
-/**
- * Checks that an encoded create has `count` fields, or two more for ACL and retention, and returns
- * the fields.
- */
-export function createFieldsOf(value: unknown, count: number): Fields {
-  const isPlain = Array.isArray(value) && value.length === count
-  return fieldsOf(value, isPlain ? count : count + FIELDS)
-}
-
-/** Adds the ACL and retention to `create`, if `fields` has them after its first `count` items. */
-export function withProperties<T extends ZnodeProperties>(
-  create: T,
-  fields: Fields,
-  count: number,
-  decodeAcl: typeof aclOf = aclOf,
-): T {
-  if (fields.length === count) return create
-  const acl = optionalOf(fields[count], decodeAcl)
-  const retention = optionalOf(fields[count + 1], retentionOf)
+  const acl = reader.takesNil() ? undefined : decodeAcl(reader.value())
+  const retention = reader.takesNil() ? undefined : retentionOf(reader.number())
   if (acl === undefined && retention === undefined)
     throw unexpected('an ACL, a TTL or a container flag in a create', undefined)
   return Object.assign(create, { acl, retention })

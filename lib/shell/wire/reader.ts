@@ -8,10 +8,9 @@
  * type than asked for.
  */
 import { REQUEST_BYTES_MAX } from '../../core/base/limits.js'
-import { booleanOf, dataOf, finiteOf, pathOf, unexpected } from './field.js'
+import { booleanOf, finiteOf, pathOf, unexpected } from './field.js'
 import { unpackPart } from './pack.js'
 import { arrayAt, checkEnd, endOfValue, readDouble, readLength } from './shape.js'
-import { viewOf } from './slab.js'
 import type { Part } from './slab.js'
 import * as token from './token.js'
 import { WireError } from './wire-error.js'
@@ -128,8 +127,9 @@ export class Reader {
   data(part: Part): Uint8Array | undefined {
     if (this.takesNil()) return undefined
     const begin = this.#skipBytes()
-    if (this.at - begin <= REQUEST_BYTES_MAX) return part(this.bytes, begin, this.at)
-    return dataOf(viewOf(this.bytes, begin, this.at))
+    const length = this.at - begin
+    if (length > REQUEST_BYTES_MAX) throw unexpected(`at most ${REQUEST_BYTES_MAX} bytes`, length)
+    return part(this.bytes, begin, this.at)
   }
 
   /** Reads a byte string, and returns what `part` makes of it. */

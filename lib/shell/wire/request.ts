@@ -1,32 +1,33 @@
-/** Encodes requests as arrays with a fixed order of fields. */
+/**
+ * Encodes requests as arrays with a fixed order of fields. Frequent kinds are written and read
+ * field by field, for speed. The others are defined by a table (codec.ts).
+ */
 import {
   IDENTITIES_MAX,
   MULTI_OPERATIONS_MAX,
   SESSION_TIMEOUT_MS_LIMIT,
 } from '../../core/base/limits.js'
-import { unreachable } from '../../core/base/assert.js'
 import type { Identity } from '../../core/protocol/acl.js'
 import type {
   Attachment,
   CreateOperation,
   Operation,
-  ReconfigureOperation,
   Request,
   RequestBody,
   SessionRequest,
 } from '../../core/protocol/request.js'
-import { optional, record, union } from './codec.js'
+import type { ListedServer } from '../../core/protocol/voter-list.js'
+import { list, optional, record, union } from './codec.js'
 import type { Codec } from './codec.js'
 import {
   askedAclOf,
   booleanOf,
+  checkCount,
   codeOf,
   countOf,
-  dataOf,
   encodeAcl,
   fieldsOf,
   int32Of,
-  listOf,
   nameOf,
   optionalOf,
   passwordOf,
@@ -36,16 +37,31 @@ import {
   zxidOf,
 } from './field.js'
 import { SESSION_ORIGIN } from './identity.js'
-import type { Packable } from './pack.js'
-import { addProperties, createFieldsOf, withProperties } from './properties.js'
+import { countFields, readProperties, writeProperties } from './properties.js'
+import type { Reader } from './reader.js'
 import { Slabs, viewOf } from './slab.js'
 import type { Part } from './slab.js'
+import type { Writer } from './writer.js'
 
-export const SESSION_REQUEST = 1
+// The codes of requests.
+const SESSION_REQUEST = 1
 const CREATE_SESSION = 2
 
+// The codes of the bodies of a session's requests.
+const CREATE = 1
+const DELETE = 2
+const SET_DATA = 3
+const CHECK = 4
+const MULTI = 5
+const SYNC = 6
+const CLOSE_SESSION = 7
+const SET_ACL = 8
+const RECONFIGURE = 9
+// The code 10 is unused.
+const ABANDON_SESSION = 11
+
 const slabs = new Slabs()
-export const copyData: Part = (bytes, begin, end) => slabs.copy(bytes, begin, end, viewOf)
+const copyData: Part = (bytes, begin, end) => slabs.copy(bytes, begin, end, viewOf)
 
 const OPENING = union<Exclude<Request, SessionRequest>>(
   {
@@ -59,55 +75,169 @@ const OPENING = union<Exclude<Request, SessionRequest>>(
       },
     ],
   },
-  'a request',
+  'a request with that many fields',
 )
 
-export const REQUEST: Codec<Request> = {
-  encode: (request) =>
-    request.kind === 'request' ? encodeSessionRequest(request) : OPENING.encode(request),
-  decode: (value) =>
-    codeOf(value) === SESSION_REQUEST ? decodeSessionRequest(value) : OPENING.decode(value),
+const AUTH = optional(list(record<Identity>({ scheme: nameOf, id: nameOf }), IDENTITIES_MAX))
+
+/** The server that a `reconfigure` adds. Its last two fields are omitted if they are unused. */
+const SERVER: Codec<ListedServer> = {
+  encode({ id, address, client, electionPort, isObserver = false }) {
+    const more = electionPort === undefined && !isObserver ? [] : [electionPort, isObserver]
+    return [id, address, client, ...more]
+  },
+  decode(value) {
+    const isLong = Array.isArray(value) && value.length > 3
+    const fields = fieldsOf(value, isLong ? 5 : 3)
+    const client = optionalOf(fields[2], nameOf)
+    const voter = { id: uint32Of(fields[0]), address: nameOf(fields[1]), client }
+    if (!isLong) return voter
+    const electionPort = optionalOf(fields[3], uint32Of)
+    return { ...voter, electionPort, isObserver: booleanOf(fields[4]) }
+  },
+}
+
+const RARE_BODY = union<Extract<RequestBody, { readonly kind: 'setAcl' | 'reconfigure' }>>(
+  {
+    setAcl: [
+      SET_ACL,
+      { path: pathOf, acl: { encode: encodeAcl, decode: askedAclOf }, version: int32Of },
+    ],
+    reconfigure: [
+      RECONFIGURE,
+      {
+        add: optional(SERVER),
+        remove: optional<number>(uint32Of),
+        version: (value: unknown) => (value === -1 ? -1 : zxidOf(value)),
+      },
+    ],
+  },
+  'a request body with that many fields',
+)
+
+export function writeRequests(writer: Writer, requests: readonly Request[]): void {
+  writer.array(requests.length)
+  for (const request of requests) {
+    if (request.kind === 'request') writeSessionRequest(writer, request)
+    else writer.value(OPENING.encode(request))
+  }
 }
 
 /** Writes five fields, and appends `auth` and `attached` if either is set. */
-function encodeSessionRequest(request: SessionRequest): Packable {
-  const { session, cxid, settled, body, auth, attached } = request
-  const fields: Packable[] = [SESSION_REQUEST, session, cxid, settled, encodeBody(body)]
-  if (auth !== undefined || attached !== undefined) {
-    fields.push(
-      auth?.map(({ scheme, id }) => [scheme, id]),
-      attached,
-    )
-  }
-  return fields
+function writeSessionRequest(writer: Writer, request: SessionRequest): void {
+  const { auth, attached } = request
+  const isPlain = auth === undefined && attached === undefined
+  writer.variant(SESSION_REQUEST, isPlain ? 5 : 7)
+  writer.number(request.session)
+  writer.number(request.cxid)
+  writer.number(request.settled)
+  writeBody(writer, request.body)
+  if (isPlain) return
+  writer.value(AUTH.encode(auth))
+  writer.value(attached)
 }
 
-function decodeSessionRequest(value: unknown): SessionRequest {
-  const isPlain = Array.isArray(value) && value.length === 5
-  const fields = fieldsOf(value, isPlain ? 5 : 7)
-  const cxid = countOf(fields[2])
-  const settled = checkSettled(countOf(fields[3]), cxid)
-  const session = zxidOf(fields[1])
-  const request: SessionRequest = {
-    kind: 'request',
-    session,
-    cxid,
-    settled,
-    body: decodeBody(fields[4]),
-  }
-  if (isPlain) return request
-  const auth = optionalOf(fields[5], (list) => listOf(list, IDENTITIES_MAX, identityOf))
-  return { ...request, auth, attached: optionalOf(fields[6], zxidOf) }
+function writeBody(writer: Writer, body: RequestBody | Operation): void {
+  if (body.kind === 'setData') {
+    writer.variant(SET_DATA, 4)
+    writer.text(body.path)
+    writer.bytes(body.data)
+    writer.number(body.version)
+  } else if (body.kind === 'delete' || body.kind === 'check') {
+    const zxid = body.kind === 'check' ? body.zxid : undefined
+    writer.variant(body.kind === 'delete' ? DELETE : CHECK, zxid === undefined ? 3 : 4)
+    writer.text(body.path)
+    writer.number(body.version)
+    if (zxid !== undefined) writer.number(zxid)
+  } else if (body.kind === 'create') {
+    writer.variant(CREATE, countFields(5, body))
+    writer.text(body.path)
+    writer.bytes(body.data)
+    writer.boolean(body.ephemeral)
+    writer.boolean(body.sequential)
+    writeProperties(writer, body)
+  } else if (body.kind === 'multi') {
+    writer.variant(MULTI, 2)
+    writer.array(body.operations.length)
+    for (const operation of body.operations) writeBody(writer, operation)
+  } else if (body.kind === 'sync') writer.variant(SYNC, 1)
+  else if (body.kind === 'closeSession')
+    writer.variant(body.isAbandoned === true ? ABANDON_SESSION : CLOSE_SESSION, 1)
+  else writer.value(RARE_BODY.encode(body))
 }
 
-export function checkSettled(settled: number, cxid: number): number {
+export function readRequests(reader: Reader): Request[] {
+  const count = reader.array()
+  const requests: Request[] = []
+  while (requests.length < count) requests.push(readRequest(reader))
+  return requests
+}
+
+function readRequest(reader: Reader): Request {
+  if (reader.takesVariant(SESSION_REQUEST, 5)) return readSessionRequest(reader)
+  if (!reader.takesVariant(SESSION_REQUEST, 7)) return OPENING.decode(reader.value())
+  const request = readSessionRequest(reader)
+  const auth = AUTH.decode(reader.value())
+  return { ...request, auth, attached: optionalOf(reader.value(), zxidOf) }
+}
+
+function readSessionRequest(reader: Reader): SessionRequest {
+  const session = zxidOf(reader.number())
+  const cxid = countOf(reader.number())
+  const settled = countOf(reader.number())
   if (settled >= cxid) throw unexpected('a last confirmed cxid below the request’s cxid', settled)
-  return settled
+  return { kind: 'request', session, cxid, settled, body: readWrite(reader) ?? readOther(reader) }
 }
 
-function identityOf(value: unknown): Identity {
-  const fields = fieldsOf(value, 2)
-  return { scheme: nameOf(fields[0]), id: nameOf(fields[1]) }
+/** Reads a create, setData or delete; `undefined` if something else follows. */
+function readWrite(reader: Reader): (Operation & RequestBody) | undefined {
+  if (reader.takesVariant(SET_DATA, 4)) {
+    const path = reader.path()
+    return { kind: 'setData', path, data: reader.data(copyData), version: int32Of(reader.number()) }
+  }
+  if (reader.takesVariant(DELETE, 3))
+    return { kind: 'delete', path: reader.path(), version: int32Of(reader.number()) }
+  if (reader.takesVariant(CREATE, 5)) return readCreate(reader)
+  if (!reader.takesVariant(CREATE, 7)) return undefined
+  return readProperties(reader, readCreate(reader), askedAclOf)
+}
+
+function readCreate(reader: Reader): CreateOperation {
+  return {
+    kind: 'create',
+    path: reader.path(),
+    data: reader.data(copyData),
+    ephemeral: reader.boolean(),
+    sequential: reader.boolean(),
+  }
+}
+
+function readOther(reader: Reader): RequestBody {
+  if (reader.takesVariant(MULTI, 2)) return { kind: 'multi', operations: readOperations(reader) }
+  if (reader.takesVariant(SYNC, 1)) return { kind: 'sync' }
+  if (reader.takesVariant(CLOSE_SESSION, 1)) return { kind: 'closeSession' }
+  if (reader.takesVariant(ABANDON_SESSION, 1)) return { kind: 'closeSession', isAbandoned: true }
+  const value = reader.value()
+  // A check is valid only inside a multi (ZOOKEEPER-2623).
+  if (codeOf(value) === CHECK)
+    throw unexpected('a request other than a check outside a multi', CHECK)
+  return RARE_BODY.decode(value)
+}
+
+function readOperations(reader: Reader): Operation[] {
+  const count = checkCount(reader.array(), MULTI_OPERATIONS_MAX)
+  const operations: Operation[] = []
+  while (operations.length < count) operations.push(readWrite(reader) ?? readCheck(reader))
+  return operations
+}
+
+function readCheck(reader: Reader): Operation {
+  if (reader.takesVariant(CHECK, 3))
+    return { kind: 'check', path: reader.path(), version: int32Of(reader.number()) }
+  if (!reader.takesVariant(CHECK, 4))
+    throw unexpected('the type code of an operation with that many fields', codeOf(reader.value()))
+  const [path, version] = [reader.path(), int32Of(reader.number())]
+  return { kind: 'check', path, version, zxid: zxidOf(reader.number()) }
 }
 
 /**
@@ -119,149 +249,4 @@ function timeoutOf(value: unknown): number {
   if (timeoutMs < 1 || timeoutMs > SESSION_TIMEOUT_MS_LIMIT)
     throw unexpected(`a session timeout of 1 to ${SESSION_TIMEOUT_MS_LIMIT} ms`, value)
   return timeoutMs
-}
-
-export const CREATE = 1
-export const DELETE = 2
-export const SET_DATA = 3
-export const CHECK = 4
-export const MULTI = 5
-const SYNC = 6
-const CLOSE_SESSION = 7
-const SET_ACL = 8
-const RECONFIGURE = 9
-// The code 10 is unused.
-const ABANDON_SESSION = 11
-
-export function encodeBody(body: RequestBody): Packable {
-  switch (body.kind) {
-    case 'multi':
-      return [MULTI, body.operations.map(encodeOperation)]
-    case 'sync':
-      return [SYNC]
-    case 'closeSession':
-      return body.isAbandoned === true ? [ABANDON_SESSION] : [CLOSE_SESSION]
-    case 'setAcl':
-      return [SET_ACL, body.path, encodeAcl(body.acl), body.version]
-    case 'reconfigure':
-      return encodeReconfigure(body)
-    default:
-      return encodeOperation(body)
-  }
-}
-
-function encodeOperation(operation: Operation): Packable {
-  switch (operation.kind) {
-    case 'create':
-      return addProperties(
-        [CREATE, operation.path, operation.data, operation.ephemeral, operation.sequential],
-        operation,
-      )
-    case 'delete':
-      return [DELETE, operation.path, operation.version]
-    case 'setData':
-      return [SET_DATA, operation.path, operation.data, operation.version]
-    case 'check': {
-      const { path, version, zxid } = operation
-      return zxid === undefined ? [CHECK, path, version] : [CHECK, path, version, zxid]
-    }
-    default:
-      return unreachable(operation)
-  }
-}
-
-export function decodeBody(value: unknown): RequestBody {
-  switch (codeOf(value)) {
-    case MULTI: {
-      const fields = fieldsOf(value, 2)
-      return { kind: 'multi', operations: listOf(fields[1], MULTI_OPERATIONS_MAX, decodeOperation) }
-    }
-    case SYNC:
-      fieldsOf(value, 1)
-      return { kind: 'sync' }
-    case CLOSE_SESSION:
-      fieldsOf(value, 1)
-      return { kind: 'closeSession' }
-    case ABANDON_SESSION:
-      fieldsOf(value, 1)
-      return { kind: 'closeSession', isAbandoned: true }
-    case SET_ACL: {
-      const fields = fieldsOf(value, 4)
-      const [path, acl] = [pathOf(fields[1]), askedAclOf(fields[2])]
-      return { kind: 'setAcl', path, acl, version: int32Of(fields[3]) }
-    }
-    case RECONFIGURE:
-      return decodeReconfigure(value)
-    default: {
-      const operation = decodeOperation(value)
-      // A check is valid only inside a multi (ZOOKEEPER-2623).
-      if (operation.kind === 'check')
-        throw unexpected('a request other than a check outside a multi', CHECK)
-      return operation
-    }
-  }
-}
-
-function encodeReconfigure({ add, remove, version }: ReconfigureOperation): Packable {
-  if (add === undefined) return [RECONFIGURE, add, remove, version]
-  const { id, address, client, electionPort, isObserver = false } = add
-  // The last two fields are omitted if they are unused.
-  const more = electionPort === undefined && !isObserver ? [] : [electionPort, isObserver]
-  return [RECONFIGURE, [id, address, client, ...more], remove, version]
-}
-
-function decodeReconfigure(value: unknown): ReconfigureOperation {
-  const fields = fieldsOf(value, 4)
-  const version = fields[3] === -1 ? -1 : zxidOf(fields[3])
-  const add = optionalOf(fields[1], (present) => {
-    const isLong = Array.isArray(present) && present.length > 3
-    const server = fieldsOf(present, isLong ? 5 : 3)
-    const client = optionalOf(server[2], nameOf)
-    const voter = { id: uint32Of(server[0]), address: nameOf(server[1]), client }
-    if (!isLong) return voter
-    const electionPort = optionalOf(server[3], uint32Of)
-    return { ...voter, electionPort, isObserver: booleanOf(server[4]) }
-  })
-  return { kind: 'reconfigure', add, remove: optionalOf(fields[2], uint32Of), version }
-}
-
-export function decodeOperation(value: unknown): Operation {
-  const code = codeOf(value)
-  switch (code) {
-    case CREATE:
-      return decodeCreate(value)
-    case DELETE: {
-      const fields = fieldsOf(value, 3)
-      return { kind: 'delete', path: pathOf(fields[1]), version: int32Of(fields[2]) }
-    }
-    case SET_DATA: {
-      const fields = fieldsOf(value, 4)
-      return {
-        kind: 'setData',
-        path: pathOf(fields[1]),
-        data: dataOf(fields[2], copyData),
-        version: int32Of(fields[3]),
-      }
-    }
-    case CHECK: {
-      const hasZxid = Array.isArray(value) && value.length === 4
-      const fields = fieldsOf(value, hasZxid ? 4 : 3)
-      const check = { kind: 'check', path: pathOf(fields[1]), version: int32Of(fields[2]) } as const
-      return hasZxid ? { ...check, zxid: zxidOf(fields[3]) } : check
-    }
-    default:
-      throw unexpected('the type code of an operation', code)
-  }
-}
-
-function decodeCreate(value: unknown): CreateOperation {
-  const fields = createFieldsOf(value, 5)
-  const create: CreateOperation = {
-    kind: 'create',
-    path: pathOf(fields[1]),
-    data: dataOf(fields[2], copyData),
-    ephemeral: booleanOf(fields[3]),
-    sequential: booleanOf(fields[4]),
-  }
-  return withProperties(create, fields, 5, askedAclOf)
 }

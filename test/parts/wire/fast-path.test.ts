@@ -1,28 +1,15 @@
-/** The fast paths of `Writer` and `Reader` agree with msgpackr and with the general decoders. */
-import { isDeepStrictEqual } from 'node:util'
+/** The fast paths of `Writer` and `Reader` agree with msgpackr. */
 import test from 'ava'
 import { Random } from '../../../lib/core/base/random.js'
-import type { Txn } from '../../../lib/core/tree/txn.js'
-import { list } from '../../../lib/shell/wire/codec.js'
-import { readRequests, writeRequests } from '../../../lib/shell/wire/common-request.js'
 import { pack, unpack } from '../../../lib/shell/wire/pack.js'
 import type { Packable } from '../../../lib/shell/wire/pack.js'
 import { Reader } from '../../../lib/shell/wire/reader.js'
-import { REQUEST } from '../../../lib/shell/wire/request.js'
+import { writeRequests } from '../../../lib/shell/wire/request.js'
 import { copyOf } from '../../../lib/shell/wire/slab.js'
-import { encodeBody, txnOf } from '../../../lib/shell/wire/txn-fields.js'
 import { decodePart, encodeTxn } from '../../../lib/shell/wire/txn.js'
 import { WireError } from '../../../lib/shell/wire/wire-error.js'
 import { Writer } from '../../../lib/shell/wire/writer.js'
 import { request, times, txn } from './arbitrary.js'
-import { plain } from './plain.js'
-import { IS_THOROUGH } from '../../thorough.js'
-
-const REQUESTS = list(REQUEST)
-
-function fieldsOfTxn({ time, digest, origin, body }: Txn): Packable {
-  return [time, digest, origin && [origin.session, origin.cxid, origin.settled], encodeBody(body)]
-}
 
 function written(write: (writer: Writer) => void): Uint8Array {
   const writer = new Writer()
@@ -35,21 +22,6 @@ function readAll<T>(bytes: Uint8Array, read: (reader: Reader) => T): T {
   const value = read(reader)
   reader.finish()
   return value
-}
-
-function verdictOf(decode: () => unknown): unknown {
-  try {
-    return plain(decode())
-  } catch (error) {
-    if (error instanceof WireError) return 'refused'
-    throw error
-  }
-}
-
-function damaged(random: Random, bytes: Uint8Array): Uint8Array {
-  const copy = bytes.slice(0, random.chance(0.2) ? random.integer(bytes.length) : bytes.length)
-  copy[random.integer(Math.min(bytes.length, 80))] = random.integer(256)
-  return copy
 }
 
 test('numbers at the edges of each form have the bytes of msgpackr, and are read back', (t) => {
@@ -88,27 +60,17 @@ test('paths and data at the edges of each form have the bytes of msgpackr, and a
 test('txns and requests have the bytes of msgpackr', (t) => {
   const random = new Random(1)
   for (let round = 0; round < 1000; round++) {
-    const [one, some] = [txn(random), times(3, () => request(random))]
-    t.is(Buffer.compare(encodeTxn(one), pack(fieldsOfTxn(one))), 0)
-    const bytes = written((writer) => writeRequests(writer, some))
-    t.is(Buffer.compare(bytes, pack(REQUESTS.encode(some))), 0)
+    const requests = times(3, () => request(random))
+    for (const bytes of [encodeTxn(txn(random)), written((to) => writeRequests(to, requests))])
+      t.is(Buffer.compare(bytes, pack(unpack(bytes) as Packable)), 0)
   }
 })
 
-test('both decoders refuse a damaged txn or request, or both give the same value', (t) => {
+test('a truncated txn is refused, although the bytes after it would complete it', (t) => {
   const random = new Random(2)
-  let refused = 0
-  const rounds = IS_THOROUGH ? 5000 : 500
-  for (let round = 0; round < rounds; round++) {
-    const one = damaged(random, encodeTxn(txn(random)))
-    // The bytes after a txn belong to the next one, and must not complete it.
-    const run = Uint8Array.from([...one, ...times(20, () => 1)])
-    const some = damaged(random, pack(REQUESTS.encode([request(random)])))
-    const general = [() => txnOf(unpack(one), copyOf), () => REQUESTS.decode(unpack(some))]
-    const short = [() => decodePart(run, 0, one.length), () => readAll(some, readRequests)]
-    const [expected, found] = [general.map(verdictOf), short.map(verdictOf)]
-    if (!isDeepStrictEqual(found, expected)) t.deepEqual(found, expected)
-    if (expected[0] === 'refused') refused += 1
+  for (let round = 0; round < 500; round++) {
+    const bytes = encodeTxn(txn(random))
+    for (const end of [random.integer(bytes.length), bytes.length - 1])
+      t.throws(() => decodePart(bytes, 0, end), { instanceOf: WireError })
   }
-  t.true(refused > 0.2 * rounds && refused < 0.9 * rounds, `${refused} refused`)
 })

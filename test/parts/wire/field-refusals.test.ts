@@ -2,7 +2,10 @@
 import test from 'ava'
 import * as field from '../../../lib/shell/wire/field.js'
 import { voterIdsOf } from '../../../lib/shell/wire/identity.js'
+import { pack } from '../../../lib/shell/wire/pack.js'
+import { Reader } from '../../../lib/shell/wire/reader.js'
 import { endOfValue } from '../../../lib/shell/wire/shape.js'
+import { viewOf } from '../../../lib/shell/wire/slab.js'
 
 type Row = [read: (value: unknown) => unknown, good: unknown[], bad: unknown[], expected: string]
 
@@ -48,12 +51,16 @@ test('each field with a length takes its limit, and refuses one more', (t) => {
   const text = (length: number) => 'x'.repeat(length)
   const bytes = (length: number) => new Uint8Array(length)
   const list = (length: number) => Array.from({ length }, (_, index) => (index % 3 ? 'x' : 1))
+  const readData = (value: unknown) => {
+    const packed = pack(field.bytesOf(value))
+    return new Reader(packed, 0, packed.length).data(viewOf)
+  }
   const rows: [Row[0], (length: number) => unknown, limit: number, expected: string][] = [
     [field.pathOf, text, 4106, 'a string of at most 4106 UTF-16 units, found 4107'],
     [field.nameOf, text, 256, 'a string of at most 256 UTF-16 units, found 257'],
     [field.textOf, text, 65_536, 'a string of at most 65536 UTF-16 units, found 65537'],
     [field.passwordOf, bytes, 16, 'a session password of 16 bytes, found 17'],
-    [field.dataOf, bytes, 4_194_304, 'at most 4194304 bytes, found 4194305'],
+    [readData, bytes, 4_194_304, 'at most 4194304 bytes, found 4194305'],
     [(value) => field.fieldsOf(value, 2), list, 2, '2 fields, found 3'],
     [(value) => field.listOf(value, 2, String), list, 2, 'a list of at most 2 items, found 3'],
     [

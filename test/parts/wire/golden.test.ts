@@ -1,5 +1,6 @@
 /** Members of two releases exchange messages, so the bytes of each kind must stay as they are. */
 import test from 'ava'
+import type { SessionRequest } from '../../../lib/core/protocol/request.js'
 import type { Message } from '../../../lib/core/replica/message.js'
 import { decodeMessages, encodeMessages } from '../../../lib/shell/wire/message.js'
 import { plain } from './plain.js'
@@ -112,5 +113,79 @@ for (const [hex, message] of GOLDEN) {
   test(`the bytes of a message ${message.kind} are those of the last release`, (t) => {
     t.is(Buffer.from(encodeMessages([message])).toString('hex'), hex)
     t.deepEqual(plain(decodeMessages(Buffer.from(hex, 'hex'))), [message])
+  })
+}
+
+const data = Uint8Array.of(7)
+const acl = [{ perms: 31, scheme: 'ip', id: 'b' }]
+
+type RequestParts = Pick<SessionRequest, 'body' | 'auth' | 'attached'>
+
+const GOLDEN_REQUESTS: readonly (readonly [name: string, hex: string, parts: RequestParts])[] = [
+  [
+    'create',
+    '95010302019501a22f61c40107c3c2',
+    { body: { kind: 'create', path: '/a', data, ephemeral: true, sequential: false } },
+  ],
+  [
+    'create with an ACL and a TTL',
+    '95010302019701a22f61c40107c2c3931fa26970a16209',
+    {
+      body: {
+        kind: 'create',
+        path: '/a',
+        data,
+        ephemeral: false,
+        sequential: true,
+        acl,
+        retention: 9,
+      },
+    },
+  ],
+  [
+    'setData',
+    '95010302019403a22f61c4010705',
+    { body: { kind: 'setData', path: '/a', data, version: 5 } },
+  ],
+  ['delete', '95010302019302a22f61ff', { body: { kind: 'delete', path: '/a', version: -1 } }],
+  [
+    'multi',
+    '95010302019205939304a22f61059404a22f6105069302a22f6105',
+    {
+      body: {
+        kind: 'multi',
+        operations: [
+          { kind: 'check', path: '/a', version: 5 },
+          { kind: 'check', path: '/a', version: 5, zxid: 6 },
+          { kind: 'delete', path: '/a', version: 5 },
+        ],
+      },
+    },
+  ],
+  [
+    'setAcl',
+    '95010302019408a22f61931fa26970a16205',
+    { body: { kind: 'setAcl', path: '/a', acl, version: 5 } },
+  ],
+  ['closeSession', '95010302019107', { body: { kind: 'closeSession' } }],
+  [
+    'closeSession for an abandoned session',
+    '9501030201910b',
+    { body: { kind: 'closeSession', isAbandoned: true } },
+  ],
+  [
+    'sync with an identity',
+    '970103020191069192a26970a16208',
+    { body: { kind: 'sync' }, auth: [{ scheme: 'ip', id: 'b' }], attached: 8 },
+  ],
+]
+
+for (const [name, hex, parts] of GOLDEN_REQUESTS) {
+  test(`the bytes of a request ${name} are those of the last release`, (t) => {
+    const request: SessionRequest = { kind: 'request', session: 3, cxid: 2, settled: 1, ...parts }
+    const message: Message = { kind: 'forward', requests: [request] }
+    const frame = `91920f91${hex}`
+    t.is(Buffer.from(encodeMessages([message])).toString('hex'), frame)
+    t.deepEqual(plain(decodeMessages(Buffer.from(frame, 'hex'))), [message])
   })
 }

@@ -6,7 +6,6 @@ import { makeZxid } from '../../../lib/core/protocol/zxid.js'
 import type { Txn, TxnBody } from '../../../lib/core/tree/txn.js'
 import { entryOf } from '../../../lib/shell/wire/entry.js'
 import { pack } from '../../../lib/shell/wire/pack.js'
-import { REQUEST } from '../../../lib/shell/wire/request.js'
 import {
   packSnapshotTail,
   packZnodes,
@@ -18,6 +17,7 @@ import { WireError } from '../../../lib/shell/wire/wire-error.js'
 import { tail, times, txn, znode } from './arbitrary.js'
 import { assertEqual } from './equal.js'
 import { plain } from './plain.js'
+import { requestOf } from './requests.js'
 
 const ORIGIN = { replica: 2, incarnationKey: 0xfedcba98, view: 1, number: 7 }
 const SESSION = makeZxid(3, 9)
@@ -224,13 +224,7 @@ test('the data of znodes shares its buffers with no requests and no other copies
   const create = { kind: 'create', path: '/a', owner: 0, parentCreated: 1 } as const
   for (const isMulti of [false, true]) {
     const kept = times(400, () => {
-      const { body } = REQUEST.decode([
-        1,
-        1,
-        1,
-        0,
-        [3, '/a', new Uint8Array(900), -1],
-      ]) as SessionRequest
+      const { body } = requestOf([1, 1, 1, 0, [3, '/a', new Uint8Array(900), -1]]) as SessionRequest
       const operation = { ...create, data: 'data' in body ? body.data : undefined }
       const txn = isMulti
         ? decodeTxn(encodeTxn(golden({ kind: 'multi', operations: [operation] })))
