@@ -1,23 +1,36 @@
 /**
- * The *old format* of a queue, in which each job is a znode, called an *item*. These are the paths
- * below the queue; docs/internals/formats.md says what they become.
+ * Parses the znodes of a queue in the *old format*, in which each job is a znode, called an *item*.
+ * docs/internals/formats.md says what they become. All paths here are relative to the queue, and
+ * `<item>` is an item's name, such as `item-0-0000000007`.
  *
- * - `items/<item>` and `temporary/<item>`: the job's data. Each failure and each replacement has
- *   raised the znode's version.
- * - `temporary/id=<id>,` and `temporary/key=<key>,<zxid>.<count>,`: an item's *markers*. The czxids
- *   of a key's markers order its items. The data of the first marker is the job's `Metadata`.
- * - `locks/<item>`: an ephemeral while the job runs. One with a version above 0 *parks* the job,
- *   and has the reason as its data.
- * - `locks/paused`, and `locks/paused-for`, whose data is a duration in ms from its `mtime`.
- * - `begun/<item>@<session>`: a *delivery record*. Each persistent one counts a crash. If the lock
- *   has a will (core/protocol/will.ts), the leader creates the record when the session expires.
- * - `retries/<item>`: the last `Failure`.
- * - `retries/<item>@<version>-<ms>`: the backoff from the item's `mtime`, while it has that
- *   version. For version 0, `<ms>` is the due time itself.
- * - `dead/<item>-<number>`: a dead letter, whose child `failure` is a `Failure`. Without that
- *   child, the number counts the attempts.
- * - `completed/[id=<id>,]<ctime>.<czxid>`: one line with a `Completion`, and then the job's data.
- * - `progress/<item>@<zxid>`, `temporary/anchor-…` and `retries/delay-…`: ephemerals of processes.
+ * An unfinished job has its data in `items/<item>`, or in `temporary/<item>` if it was put with the
+ * option `temporary`. Neither is an ephemeral. Each failure and each replacement has written the
+ * data again, so the znode's version counts them. An item may have these further znodes:
+ *
+ * - `temporary/id=<id>,` and `temporary/key=<key>,<zxid>.<count>,` are its *markers*: its entries
+ *   in the indexes of ids and keys. The items of one key run in the order of their markers' czxids.
+ *   The data of an item's first marker is its `Metadata`.
+ * - `locks/<item>` is an ephemeral while the job runs. A persistent lock with a version above 0
+ *   *parks* the job: it does not run until `runNow`. That lock's data is the reason.
+ * - `begun/<item>@<session>` is a *delivery record*. Each persistent one counts as a crash. If the
+ *   lock has a will (core/protocol/will.ts), the leader creates the record when the session
+ *   expires.
+ * - `retries/<item>` has the last `Failure`.
+ * - `retries/<item>@<version>-<ms>` is a backoff, which applies while the item has that version.
+ *   The job is due `<ms>` after the item's `mtime`. For version 0, `<ms>` is the due time itself.
+ *
+ * A finished job is no longer an item:
+ *
+ * - `dead/<item>-<number>` is a dead letter, and its child `failure` has a `Failure`. Without that
+ *   child, `<number>` counts the attempts.
+ * - `completed/[id=<id>,]<ctime>.<czxid>` has one line with a `Completion`, and then the job's
+ *   data.
+ *
+ * The queue is paused while `locks/paused` exists. `locks/paused-for` pauses it for the number of
+ * ms in its data, counted from its `mtime`.
+ *
+ * `progress/<item>@<zxid>`, `temporary/anchor-…` and `retries/delay-…` are ephemerals of producers
+ * and consumers. They are only recognized, and nothing is taken from them.
  */
 import { nameOf, parentOf } from '../../../core/protocol/path.js'
 import { ignore } from '../../../app/api/ignored-errors.js'
@@ -42,9 +55,11 @@ export type Folder = JobFolder | RecordFolder
  */
 const ITEM =
   /^item-(\d{1,4})-(?:after-(\d+)-)?(?:t([\da-z]{1,10})-)?(?:f(\d+)-)?(?:c(\d+)-)?(id=[^,@]+,)?(key=[^,@]+,\d+\.\d+,)?(?:(-?\d{10,})|\d+\.\d+)$/
+/** An *anchor* is a producer's ephemeral that keeps the folder `temporary` from being deleted. */
 const MARKER_OR_ANCHOR = /^(?:id=[^,@]+,|key=[^,@]+,\d+\.\d+,|anchor(?:--?\d+){2,})$/
+/** A consumer's ephemeral, whose name has its option `retryDelay`. */
 const REGISTRATION = /^delay-[\d.]+(?:--?\d+){2,}$/
-/** It has an id, or a time in ms, unlike a program's name such as `1.2`. */
+/** Requires an id or a time in ms, so that a program's own znode such as `1.2` does not match. */
 const COMPLETED = /^(?:id=[^,@]+,\d+|\d{12,})\.\d+$/
 
 export interface ItemName {
