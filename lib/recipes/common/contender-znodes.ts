@@ -264,7 +264,9 @@ export async function initQueueData(
     if (stat === null || stat.dataLength > 0) return
     // If the tree has reached its size limit, `ops` let the write use the reserved space
     // (reserve.ts).
-    await withReserve(path, (ops) => replaceData(session, path, data, stat, undefined, ops))
+    await withReserve('temporary', path, (ops) =>
+      replaceData(session, path, data, stat, undefined, ops),
+    )
   } catch (error) {
     // Another process was faster, or an ACL forbids the write, or the session is ending. The error
     // is ignored, because `ContendOptions.check` validates the znode's data later.

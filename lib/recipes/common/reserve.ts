@@ -11,50 +11,44 @@ import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import { Log } from '../../app/api/log.js'
 
-const NAME = 'vivarium-reserve'
-
 const log = new Log('session')
 
 /**
- * Sends a multi. After `QUOTA_EXCEEDED`, retries it with two extra operations, `reserving`, which
- * create an ephemeral in `parent` and delete it. They leave nothing behind, but make the multi
- * eligible for the reserve.
+ * The space that a write may use if it does not fit otherwise:
+ *
+ * - `temporary`: the reserve of a full state.
+ * - `lasting`: only the part of that reserve for znodes that stay (`REPLACING_RESERVE_BYTES`). So
+ *   the write never takes the space of locks.
+ * - `quota`: the reserve of a full state, and that of a hard quota
+ *   (core/protocol/quota-reserve.ts). Both are larger for a queue's log
+ *   (core/tree/leader/queue-space.ts). This is only for writes without which a queue cannot drain,
+ *   and which add only temporary data.
  */
+type Reserve = 'temporary' | 'lasting' | 'quota'
+
+/**
+ * Returns operations that create a znode in `parent` and delete it. They leave nothing behind, but
+ * let their multi use that reserve.
+ */
+export function reserveOps(reserve: Reserve, parent: string): Op[] {
+  const path = joinPath(parent, reserve === 'quota' ? QUOTA_RESERVE_NAME : 'vivarium-reserve')
+  const ops = [op.create(path, '', { ephemeral: true }), op.delete(path)]
+  return reserve === 'lasting' ? [...ops, op.create(path, ''), op.delete(path)] : ops
+}
+
+/** Sends a multi. After `QUOTA_EXCEEDED`, retries it with the `reserveOps` as `reserving`. */
 export async function withReserve<T>(
+  reserve: Reserve,
   parent: string,
   send: (reserving: readonly Op[]) => Promise<T>,
-  name: string = NAME,
 ): Promise<T> {
   try {
     return await send([])
   } catch (refusal) {
     if (codeOf(refusal) !== 'QUOTA_EXCEEDED') throw refusal
     log.debug('%s: retries a write in the reserved space after QUOTA_EXCEEDED', parent)
-    const path = joinPath(parent, name)
-    const reserving = [op.create(path, '', { ephemeral: true }), op.delete(path)]
-    return send(reserving).catch((error: unknown) => {
+    return send(reserveOps(reserve, parent)).catch((error: unknown) => {
       throw codeOf(error) === 'NO_AUTH' ? refusal : error
     })
   }
-}
-
-/**
- * Like `withReserve`, but the retry may also exceed a hard quota by its reserve
- * (core/protocol/quota-reserve.ts). This is only for writes without which a queue cannot drain, and
- * which add only temporary data.
- */
-export function withQuotaReserve<T>(
-  parent: string,
-  send: (reserving: readonly Op[]) => Promise<T>,
-): Promise<T> {
-  return withReserve(parent, send, QUOTA_RESERVE_NAME)
-}
-
-/**
- * With these operations, a multi may use only the part of the reserve for znodes that stay
- * (`REPLACING_RESERVE_BYTES`). So it never takes the space of locks.
- */
-export function lastingReserveOps(parent: string): Op[] {
-  const path = joinPath(parent, NAME)
-  return [true, false].flatMap((ephemeral) => [op.create(path, '', { ephemeral }), op.delete(path)])
 }

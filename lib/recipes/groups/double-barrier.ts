@@ -259,7 +259,7 @@ export class DoubleBarrier {
       version === undefined ? op.create(this.#ready, data) : op.setData(this.#ready, data, version)
     const ops = [...members.map((name) => op.check(this.#at(name))), begin]
     try {
-      await withReserve(this.path, (reserving) =>
+      await withReserve('temporary', this.path, (reserving) =>
         this.#session.patient.multi([...ops, ...reserving]),
       )
     } catch (error) {

@@ -152,7 +152,7 @@ export async function writeRecord(
   signal?: AbortSignal,
 ): Promise<Stat | undefined> {
   const write = (whole: ScheduleRecord): Promise<Stat | undefined> =>
-    withReserve(path, (reserving) => {
+    withReserve('temporary', path, (reserving) => {
       const data = JSON.stringify(reserving.length === 0 ? whole : briefOf(whole))
       return replaceData(session, path, data, read, signal, reserving)
     })

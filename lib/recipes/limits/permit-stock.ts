@@ -20,7 +20,7 @@ import { createParent, prepareParents } from '../common/parents.js'
 import { sweepFor } from './permit-sweep.js'
 import { PermitWindow } from './permit-window.js'
 import type { Counted } from './permit-window.js'
-import { withQuotaReserve } from '../common/reserve.js'
+import { withReserve } from '../common/reserve.js'
 import {
   HOLD_MS_MAX,
   PERMIT_LOGS,
@@ -235,7 +235,7 @@ export class PermitStock {
     try {
       const writing =
         this.#rate.usesReserve === true
-          ? withQuotaReserve(parentOf(this.#paths.main), (reserving) =>
+          ? withReserve('quota', parentOf(this.#paths.main), (reserving) =>
               whole.multi([...ops, ...reserving]),
             )
           : whole.multi(ops)

@@ -23,12 +23,12 @@
 import { InvariantError } from '../../core/base/assert.js'
 import { codeOf } from '../../core/base/kind.js'
 import { joinPath, nameOf } from '../../core/protocol/path.js'
-import { QUOTA_RESERVE_NAME } from '../../core/protocol/quota-reserve.js'
 import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import { refusalError } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Stat } from '../common/persistent-watch.js'
+import { reserveOps } from '../common/reserve.js'
 import type { LogSource } from './log-source.js'
 
 export type LogKind = 'store' | 'limits' | 'queue'
@@ -344,14 +344,9 @@ export function checkpointText(
   return `${start},"items":[${items.join(',')}]}`
 }
 
-/**
- * Returns operations that change nothing, but let their multi succeed when the replicated state has
- * reached its size limit: a multi that creates an ephemeral may use a reserve above that limit.
- */
+/** Returns operations that let a multi of the log succeed in a full state. */
 export function useReserve({ path, kind }: LogRef): Op[] {
-  // A queue's log has a larger reserve, also beyond a quota (core/tree/leader/queue-space.ts).
-  const ephemeral = joinPath(path, kind === 'queue' ? QUOTA_RESERVE_NAME : `${kind}-reserve`)
-  return [op.create(ephemeral, '', { ephemeral: true }), op.delete(ephemeral)]
+  return reserveOps(kind === 'queue' ? 'quota' : 'temporary', path)
 }
 
 /**

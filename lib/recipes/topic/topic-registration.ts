@@ -52,7 +52,9 @@ export class TopicRegistration {
     const parent = subscribersPath(this.#path)
     const found = await readAcl(session, this.#path)
     if (found === undefined)
-      return withReserve(parentOf(this.#path), (ops) => createMessages(session, this.#path, ops))
+      return withReserve('temporary', parentOf(this.#path), (ops) =>
+        createMessages(session, this.#path, ops),
+      )
     await this.#delete()
     // The name has no sequence number, so it is known even if the response is lost.
     this.#ownPath = joinPath(parent, session.uniqueId().join('-'))

@@ -17,7 +17,7 @@ import type { Coordinator } from '../../../app/session/coordinator.js'
 import { OPERATION_BYTES, multisOf, payloadBytesOf } from '../../common/multis.js'
 import type { Stat } from '../../common/persistent-watch.js'
 import { fetchTexts, fetchZnode } from '../../common/reads.js'
-import { withQuotaReserve } from '../../common/reserve.js'
+import { withReserve } from '../../common/reserve.js'
 import { inSlices } from '../../common/slices.js'
 import { sleep } from '../../common/wait-for.js'
 import type { ReadableLog } from '../../log/log-znodes.js'
@@ -145,7 +145,7 @@ export class Conversion {
     const { log, writes } = this.#queue
     this.#hasConverted = true
     const ops: Op[] = paths.map((path) => op.delete(path))
-    await withQuotaReserve(log.path, async (reserving) => {
+    await withReserve('quota', log.path, async (reserving) => {
       if (reserving.length > 0) await this.#createLog(reserving)
       await writes.sendWith([...ops, ...reserving], command, payload)
     })

@@ -8,7 +8,7 @@ import { op } from '../../../app/api/op.js'
 import type { Op } from '../../../app/api/op.js'
 import { stateBytesOf } from '../../common/budgets.js'
 import { payloadBytesOf } from '../../common/multis.js'
-import { lastingReserveOps } from '../../common/reserve.js'
+import { reserveOps } from '../../common/reserve.js'
 import { BatchedCall } from '../../common/timeouts.js'
 import type { CallLimits } from '../../common/timeouts.js'
 import { CALL_LANE, Read } from '../../log/log-calls.js'
@@ -313,7 +313,7 @@ export class JobWrites extends LogWrites<JobWrite, Result> {
       const acl = log.source.childAcl()
       ops.push(op.create(segmentPath(log, batchId), segmentOf(calls, segmentBytes), { acl }))
     }
-    if (isShortened && segmentBytes > 0) ops.push(...lastingReserveOps(log.path))
+    if (isShortened && segmentBytes > 0) ops.push(...reserveOps('lasting', log.path))
     else if (isShortened || reserves) ops.push(...useReserve(log))
     return {
       commands: calls.length > 0 ? [header, ...commands] : [],

@@ -12,7 +12,7 @@ import type { Coordinator } from '../../../app/session/coordinator.js'
 import { deleteOwn } from '../../common/contender-znodes.js'
 import { withParent } from '../../common/parents.js'
 import { peekStat } from '../../common/reads.js'
-import { withQuotaReserve } from '../../common/reserve.js'
+import { withReserve } from '../../common/reserve.js'
 import { sleep } from '../../common/wait-for.js'
 import { UNREADABLE } from '../../log/log-copy.js'
 import type { ReadableLog } from '../../log/log-znodes.js'
@@ -47,7 +47,9 @@ export async function createOwner(
   const creation = op.create(ownerPath(log, owner), '', { ephemeral: true })
   const outcomes = await Promise.allSettled([
     withParent(session, log.path, () =>
-      withQuotaReserve(log.path, (reserving) => session.patient.multi([creation, ...reserving])),
+      withReserve('quota', log.path, (reserving) =>
+        session.patient.multi([creation, ...reserving]),
+      ),
     ),
     isConsumer && new Suspects(session, path).register(owner),
   ])

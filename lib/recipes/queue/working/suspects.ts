@@ -103,7 +103,7 @@ export class Suspects {
         const [path, data] = [this.#pathOf(job), String(stat.czxid)]
         return marks.has(markOf(job)) ? op.setData(path, data) : op.create(path, data)
       })
-      await withReserve(this.#folder, (reserving) =>
+      await withReserve('temporary', this.#folder, (reserving) =>
         session.patient.multi([...writes, op.delete(record), ...reserving]),
       )
     } catch (error) {

@@ -83,7 +83,7 @@ test('only a write that exceeds the quota is retried in the reserved space', asy
     [[FULL, NO_NODE], 'NO_NODE'],
   ] as const) {
     const fake = new ScriptedSession(...replies)
-    t.is(await outcomeOf(withReserve('/a', (ops) => fake.multi([...ops]))), expected)
+    t.is(await outcomeOf(withReserve('temporary', '/a', (ops) => fake.multi([...ops]))), expected)
     t.deepEqual(
       fake.sent(),
       ['', 'create /a/vivarium-reserve ephemeral, delete /a/vivarium-reserve'].slice(

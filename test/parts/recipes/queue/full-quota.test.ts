@@ -7,7 +7,7 @@ import {
 } from '../../../../lib/core/base/limits.js'
 import { op, open } from '../../../../lib/index.js'
 import type { Coordinator } from '../../../../lib/index.js'
-import { withQuotaReserve, withReserve } from '../../../../lib/recipes/common/reserve.js'
+import { withReserve } from '../../../../lib/recipes/common/reserve.js'
 import { Lock, Queue } from '../../../../lib/recipes/index.js'
 import { LIMIT_BYTES, clientOf, fail, oneVoter, work } from './small-state.js'
 
@@ -84,9 +84,15 @@ test('the reserve of a quota is bounded, begins at the usage, and is freed by de
   const { zk } = await oneVoter(t)
   await zk.create('/a', Buffer.alloc(2 * QUOTA_RESERVE_BYTES))
   await zk.setQuota('/a', { hardCount: 1, hardBytes: 1 })
-  const create = (name: string, bytes = 0, send = withQuotaReserve): Promise<unknown> =>
-    send('/a', (ops) => zk.multi([op.create(`/a/${name}`, Buffer.alloc(bytes)), ...ops]))
-  await t.throwsAsync(create('state', 0, withReserve), { code })
+  const create = (
+    name: string,
+    bytes = 0,
+    reserve: 'temporary' | 'quota' = 'quota',
+  ): Promise<unknown> =>
+    withReserve(reserve, '/a', (ops) =>
+      zk.multi([op.create(`/a/${name}`, Buffer.alloc(bytes)), ...ops]),
+    )
+  await t.throwsAsync(create('state', 0, 'temporary'), { code })
   await create('large', QUOTA_RESERVE_BYTES)
   await t.throwsAsync(create('byte', 1), { code })
   await Promise.all(Array.from({ length: QUOTA_RESERVE_COUNT - 1 }, (_, at) => create(`${at}`)))
@@ -121,7 +127,7 @@ test('workers empty their queues although the reserve of their quota is used up'
     const creations = Array.from({ length: QUOTA_RESERVE_COUNT / 2 }, (_, at) =>
       op.create(`/queues/${half}${at}`),
     )
-    await withQuotaReserve('/queues', (ops) => zk.multi([...creations, ...ops]))
+    await withReserve('quota', '/queues', (ops) => zk.multi([...creations, ...ops]))
   }
   let done = 0
   for (const queue of queues) queue.work(() => void (done += 1))
@@ -147,7 +153,7 @@ test("the reserve of a queue's log is bounded, and admits no other znodes", asyn
   await queue.put('')
   await zk.setQuota('/q', { hardCount: 1, hardBytes: 1 })
   const create = (name: string): Promise<unknown> =>
-    withQuotaReserve('/q/log', (ops) =>
+    withReserve('quota', '/q/log', (ops) =>
       zk.multi([op.create(`/q/${name}`, Buffer.alloc(900_000)), ...ops]),
     )
   for (const name of ['queue-keys-9-0', 'log/other']) await t.throwsAsync(create(name), { code })
