@@ -19,7 +19,8 @@ import { JobMetrics } from './job-metrics.js'
 import { metricsAnswer, metricsLines, supervisorMetrics } from './metrics-text.js'
 import { health } from './pages.js'
 import type { Pages } from './pages.js'
-import { SCRAPE_INTERVAL_MS_MAX, fetchExtras, isInUse, surveyQueue } from './queue-figures.js'
+import { SCRAPE_INTERVAL_MS_MAX, extrasOf, fetchExtras } from './queue-figures.js'
+import { isInUse, surveyQueue } from './queue-figures.js'
 import type { QueueFigures } from './queue-figures.js'
 import { queueLines, summarize } from './queue-metrics.js'
 import type { QueueSummary } from './queue-metrics.js'
@@ -125,5 +126,6 @@ async function fetchQueue(session: Coordinator, path: string): Promise<QueueFigu
       .catch(ignoring('read the jobs of a queue', UNREADABLE)),
     fetchExtras(session, path),
   ])
-  return survey === undefined ? [] : [{ ...survey.figures, ...extras }].filter(isInUse)
+  if (survey === undefined) return []
+  return [{ ...survey.figures, ...extrasOf(extras, survey.isPaused) }].filter(isInUse)
 }

@@ -13,7 +13,6 @@ import type { Job } from '../recipes/queue/table/job.js'
 import { isGone } from '../recipes/queue/working/owners.js'
 import { inSlices } from './slices.js'
 
-/** A schedule is overdue if it has put no job this long after its time. */
 const OVERDUE_MS = 10_000
 /** A conversion continues after this timeout. */
 const CONVERSION_WAIT_MS = 3000
@@ -29,6 +28,13 @@ export interface QueueExtras {
   /** The number of stored schedules, and of those among them that are overdue. */
   schedules?: number
   overdue?: number
+}
+
+/** What the znodes beside a queue's log show. `extrasOf` turns it into figures. */
+export interface FoundExtras {
+  workers?: number
+  /** For each stored schedule, how long ago its next job became due. */
+  lateMs?: number[]
 }
 
 export interface QueueFigures extends QueueExtras {
@@ -133,25 +139,33 @@ export function isInUse({ counts, workers, completed, schedules }: QueueFigures)
   return [...Object.values(counts), workers, completed, schedules].some(Boolean)
 }
 
-export function isOverdue(lateMs: number): boolean {
-  return lateMs > OVERDUE_MS
+/**
+ * True if a stored schedule has put no job `OVERDUE_MS` after its time. The schedules of a paused
+ * queue are meant to put none.
+ */
+export function isOverdue(lateMs: number, isPaused: boolean): boolean {
+  return !isPaused && lateMs > OVERDUE_MS
 }
 
-export function countTimer(extras: QueueExtras, name: string, now: number): void {
+export function extrasOf({ lateMs, ...workers }: FoundExtras, isPaused: boolean): QueueExtras {
+  if (lateMs === undefined) return workers
+  const overdue = lateMs.filter((ms) => isOverdue(ms, isPaused)).length
+  return { ...workers, schedules: lateMs.length, overdue }
+}
+
+export function addTimer(extras: FoundExtras, name: string, now: number): void {
   const timer = parseTimer(name)
-  if (timer === undefined) return
-  extras.schedules = (extras.schedules ?? 0) + 1
-  extras.overdue = (extras.overdue ?? 0) + Number(isOverdue(now - timer.nextAt))
+  if (timer !== undefined) (extras.lateMs ??= []).push(now - timer.nextAt)
 }
 
-/** Counts the workers and the schedules. */
-export async function fetchExtras(session: Coordinator, queue: string): Promise<QueueExtras> {
+/** Finds the workers and the schedules. */
+export async function fetchExtras(session: Coordinator, queue: string): Promise<FoundExtras> {
   const now = session.clock.wall()
   const [workers, timers] = await Promise.all([
     countWorkers(session, queue),
     fetchChildren(session, joinPath(queue, TIMERS)),
   ])
   const extras = workers > 0 ? { workers } : {}
-  for (const name of timers) countTimer(extras, name, now)
+  for (const name of timers) addTimer(extras, name, now)
   return extras
 }

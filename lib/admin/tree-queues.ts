@@ -26,9 +26,9 @@ import { checkVersion, withLargeCommand } from '../recipes/queue/table/commands.
 import type { StoredCommands } from '../recipes/queue/table/commands.js'
 import type { Head, Row } from '../recipes/queue/table/job-records.js'
 import { JobTable } from '../recipes/queue/table/job-table.js'
-import { SCRAPE_INTERVAL_MS_MAX, countTimer, localTableOf } from './queue-figures.js'
+import { SCRAPE_INTERVAL_MS_MAX, addTimer, extrasOf, localTableOf } from './queue-figures.js'
 import { surveyQueue, surveyTable } from './queue-figures.js'
-import type { QueueExtras, Survey } from './queue-figures.js'
+import type { FoundExtras, Survey } from './queue-figures.js'
 import { LOG, queueOf, queueOfTimer, queueToConvert } from './queue-paths.js'
 import { inSlices } from './slices.js'
 
@@ -38,7 +38,7 @@ const SHORT_LOG_BYTES = 128 * 1024
 const KEPT_MAX = 10_000
 
 interface Found {
-  readonly extras: QueueExtras
+  readonly extras: FoundExtras
   logBytes: number
   needsConversion?: true
 }
@@ -72,7 +72,7 @@ export class TreeQueues {
     const { extras } = found
     const name = parseZnodeName(nameOf(path))
     if (queueOfWorker(path) !== undefined) extras.workers = (extras.workers ?? 0) + 1
-    else if (queueOfTimer(path) !== undefined) countTimer(extras, nameOf(path), this.#wall())
+    else if (queueOfTimer(path) !== undefined) addTimer(extras, nameOf(path), this.#wall())
     else if (queueToConvert(path) !== undefined) found.needsConversion = true
     else if (parseUploadName(nameOf(path))) found.logBytes += data?.length ?? 0
     // Only a session's copy knows the order of batches without sequence numbers.
@@ -81,13 +81,14 @@ export class TreeQueues {
 
   /** Resolves with `undefined` if the znodes are damaged, or are not converted yet. */
   async survey(path: string): Promise<Survey | undefined> {
-    const { extras, logBytes = 0, needsConversion } = this.#found.get(path) ?? {}
+    const { extras = {}, logBytes = 0, needsConversion } = this.#found.get(path) ?? {}
     if (needsConversion && this.#session?.state !== 'connected') return undefined
     try {
       let survey: Survey | undefined
       if (needsConversion || logBytes > SHORT_LOG_BYTES) survey = await this.#surveyCopy(path)
       if (!needsConversion) survey ??= await this.#surveyTree(path)
-      return survey && { ...survey, figures: { ...survey.figures, ...extras } }
+      if (survey === undefined) return undefined
+      return { ...survey, figures: { ...survey.figures, ...extrasOf(extras, survey.isPaused) } }
     } catch (error) {
       return ignore(error, 'read the jobs of a queue', 'BAD_DATA', 'QUOTA_EXCEEDED', 'NOT_EMPTY')
     }

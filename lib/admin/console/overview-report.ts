@@ -133,7 +133,7 @@ export async function overviewReport(session: Session, query: Query): Promise<Ov
         health,
         counts.dead > 0 && 'dead',
         lacksWorker && 'noWorker',
-        overdue > 0 && !isPaused && 'overdue',
+        overdue > 0 && 'overdue',
         isPaused && 'paused',
         retrying > 0 && 'retrying',
       ]

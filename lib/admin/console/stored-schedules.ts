@@ -2,6 +2,7 @@
 import type { Session } from '../../app/session/session.js'
 import { fetchSchedules } from '../../recipes/queue/schedules/schedule-calls.js'
 import type { QueueSchedule } from '../../recipes/queue/schedules/schedule-options.js'
+import { isOverdue } from '../queue-figures.js'
 import { nameMatcher, typedCandidatesOf } from '../shown-text.js'
 import { payloadIn } from './recipe-details.js'
 import type { Payload } from './recipe-details.js'
@@ -11,6 +12,7 @@ export interface StoredScheduleReport
   extends Omit<QueueSchedule, 'value' | 'data' | 'nextAt' | 'lastAt'>, Payload {
   readonly nextAt: number
   readonly lastAt: number | undefined
+  readonly overdue: boolean
 }
 
 /**
@@ -36,9 +38,12 @@ export async function findSchedules(
 }
 
 export function storedScheduleReport(
+  { clock }: Session,
   { value: _value, data, nextAt, lastAt, ...definition }: QueueSchedule,
+  isPaused: boolean,
   dataLengthMax: number,
 ): StoredScheduleReport {
   const times = { nextAt: nextAt.getTime(), lastAt: lastAt?.getTime() }
-  return { ...definition, ...payloadIn(data, dataLengthMax), ...times }
+  const overdue = isOverdue(clock.wall() - times.nextAt, isPaused)
+  return { ...definition, ...payloadIn(data, dataLengthMax), ...times, overdue }
 }

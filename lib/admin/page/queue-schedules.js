@@ -2,8 +2,8 @@
 import { actionButton, askToUnschedule } from './actions.js'
 import { badge, element } from './elements.js'
 import { idOrKey, quiet } from './queue-items.js'
-import { OVERDUE_MS, payload } from './recipe-cards.js'
-import { exactDuration, inZone, isPast, plural, when } from './words.js'
+import { payload } from './recipe-cards.js'
+import { exactDuration, inZone, plural, when } from './words.js'
 
 /** @import { Queue, StoredSchedule } from '../console/page-types.js' */
 /** @import { Refresh } from './main.js' */
@@ -31,7 +31,10 @@ export function scheduleList({ path, storedSchedules = [], canWrite, isPaused },
  * @param {StoredSchedule} schedule
  * @param {boolean} isPaused
  */
-function head({ id, name, key, when: times, timeZone, nextAt, lastAt, skipped }, isPaused) {
+function head(
+  { id, name, key, when: times, timeZone, nextAt, lastAt, skipped, overdue },
+  isPaused,
+) {
   /** @param {number} at */
   const time = (at) => (timeZone === undefined ? when(at) : inZone(at, timeZone))
   return element(
@@ -49,6 +52,6 @@ function head({ id, name, key, when: times, timeZone, nextAt, lastAt, skipped },
     key !== undefined && quiet('key ', idOrKey(key)),
     quiet('due ', time(nextAt), lastAt !== undefined && [', last job ', time(lastAt)]),
     skipped !== undefined && quiet(`no overlap, ${plural(skipped, 'time')} skipped`),
-    isPaused ? badge('warn', 'paused') : isPast(nextAt, OVERDUE_MS) && badge('warn', 'overdue'),
+    isPaused ? badge('warn', 'paused') : overdue && badge('warn', 'overdue'),
   )
 }

@@ -56,7 +56,7 @@ export function queueBadges({ isPaused, pausedUntil, lacksWorker, overdue = 0, w
     isPaused &&
       badge('warn', 'paused', pausedUntil !== undefined && [', resumes ', when(pausedUntil)]),
     lacksWorker && badge('bad', workers ? 'stalled' : 'no worker'),
-    overdue > 0 && !isPaused && badge('warn', 'overdue'),
+    overdue > 0 && badge('warn', 'overdue'),
   ]
 }
 

@@ -41,7 +41,7 @@ export const KINDS = {
 }
 
 /** A run is marked as overdue if it has not started this long after its scheduled time. */
-export const OVERDUE_MS = 10_000
+const OVERDUE_MS = 10_000
 
 /**
  * @param {Recipe} recipe

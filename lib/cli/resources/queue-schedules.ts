@@ -12,7 +12,11 @@ import { printList, quoted } from './records.js'
 export async function listSchedules(resource: Resource): Promise<void> {
   const { session, path, signal, flags, output } = resource
   const now = session.clock.wall()
-  const all = await new Queue(session, path).schedules({ signal })
+  const queue = new Queue(session, path)
+  const all = await queue.schedules({ signal })
+  // Reading the pause loads all jobs of the queue, so it is left out if it cannot matter.
+  const isAnyLate = all.some(({ nextAt }) => isOverdue(now - nextAt.getTime(), false))
+  const isPaused = isAnyLate && (await queue.isPaused({ signal }))
   const exists = (name: string): boolean => all.some((one) => one.name === name)
   const names = await Promise.all(
     flagValues(flags, 'name').map((name) => storedTextOf(name, exists)),
@@ -20,7 +24,7 @@ export async function listSchedules(resource: Resource): Promise<void> {
   const chosen = all.filter(({ name }) => names.length === 0 || names.some((each) => each === name))
   await printList(resource, chosen, ({ data, ...schedule }) => {
     const { id, name, when, timeZone, nextAt, lastAt, skipped } = schedule
-    const overdue = isOverdue(now - nextAt.getTime())
+    const overdue = isOverdue(now - nextAt.getTime(), isPaused)
     if (output.isJson) return { ...schedule, ...dataFieldsOf(data), overdue }
     const times = typeof when === 'string' ? when : `every ${when.every} ms`
     return {

@@ -5,7 +5,7 @@
  */
 import { errorLinesOf } from '../../admin/error-pattern.js'
 import type { ErrorLine } from '../../admin/error-pattern.js'
-import { fetchExtras } from '../../admin/queue-figures.js'
+import { extrasOf, fetchExtras } from '../../admin/queue-figures.js'
 import { storedTextOf } from '../../admin/shown-text.js'
 import { KEY_UNITS_MAX } from '../../core/base/limits.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
@@ -65,12 +65,13 @@ function queueOf({ session, path }: Resource): QueueWithResults<unknown, Coordin
 
 async function summary(resource: Resource): Promise<QueueCounts & OutputRecord> {
   const queue = queueOf(resource)
-  const [counts, paused, completed, { workers, ...schedules }] = await Promise.all([
+  const [counts, paused, completed, extras] = await Promise.all([
     queue.counts(),
     queue.isPaused(),
     countCompleted(resource),
     fetchExtras(resource.session, resource.path),
   ])
+  const { workers, ...schedules } = extrasOf(extras, paused)
   return {
     ...counts,
     paused,

@@ -394,3 +394,21 @@ test('stored schedules are listed and removed, and need attention while they are
   t.like(await call('DELETE', 'stored-schedule', { path, id: 'messages' }), { isChanged: true })
   t.deepEqual(await problems(), [])
 })
+
+test('the late schedules of a paused queue are overdue only after it is resumed', async (t) => {
+  const { queue, page, problems, series, advance } = await scene(t)
+  await queue.schedule('digest', { every: 5000 }, 'x')
+  await advance(20_000)
+  for (const [verb, overdue, problem] of [
+    ['pause', 0, 'a/b paused'],
+    ['resume', 1, 'a/b overdue'],
+  ] as const) {
+    await queue[verb]()
+    await advance(5000)
+    t.deepEqual(await problems(), [problem])
+    t.like(await page(), { overdue, storedSchedules: [{ overdue: overdue > 0 }] })
+    t.true(
+      (await series()).includes(`vivarium_queue_overdue_schedules{queue="${path}"} ${overdue}`),
+    )
+  }
+})

@@ -3,7 +3,7 @@
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { givenNameOf, recipeZnodeOf } from '../../../lib/admin/console/recipe-znodes.js'
-import { fetchExtras } from '../../../lib/admin/queue-figures.js'
+import { extrasOf, fetchExtras } from '../../../lib/admin/queue-figures.js'
 import { viewOf } from '../../../lib/app/view/gateway-sessions.js'
 import { Queue } from '../../../lib/recipes/index.js'
 import { insideOf } from '../../../lib/testing/ensemble.js'
@@ -54,7 +54,7 @@ test('the logs, timers and permits of a recipe are told from similar znodes of a
   const { zk, make } = await stored(t)
   const timers = [10_001, 10_000].map((ms) => [`/q/timers/a@${T - ms},1`, ''])
   await make({ ...Object.fromEntries(timers), '/q/timers/a': '' })
-  t.deepEqual(await fetchExtras(zk, '/q'), { schedules: 2, overdue: 1 })
+  t.deepEqual(extrasOf(await fetchExtras(zk, '/q'), false), { schedules: 2, overdue: 1 })
 })
 
 test('a topic has the number of its writes and the last one, also if that is kept in a child', async (t) => {

@@ -72,6 +72,17 @@ test('an item is found by its escaped id, and a rounded integer in it is pointed
   t.deepEqual([output.steps[0], output.steps.at(-1)], ['reading 0/3', 'clearing 3/3'])
 })
 
+test('a late schedule is overdue unless its queue is paused', async (t) => {
+  const { ensemble, session, path, run } = await scene(t, QUEUE)
+  await new Queue(session, path).schedule('digest', { every: 5000 }, 'x')
+  await ensemble.advance(20_000)
+  const overdue = async (verb: string): Promise<unknown> =>
+    (JSON.parse((await run(verb, '', true))[0]!) as { overdue: unknown }).overdue
+  t.deepEqual([await overdue('show'), await overdue('schedules')], [1, true])
+  await run('pause')
+  t.deepEqual([await overdue('show'), await overdue('schedules')], [0, false])
+})
+
 test('the stored schedules of a queue are listed with their times, and removed by id', async (t) => {
   const { ensemble, session, path, run } = await scene(t, QUEUE)
   const queue = new Queue(session, path)
