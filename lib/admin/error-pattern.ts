@@ -7,6 +7,7 @@
  * an error's *pattern* has `*` wherever similar errors have many different words, as in
  * `order * has failed with 503`.
  */
+import { inSlices } from './slices.js'
 
 const WORD = /\*|[\w@-]+(?:\.[\w@-]+)*/g
 const VARIABLE = /[\d@*]/
@@ -20,7 +21,7 @@ export interface SplitError {
   readonly words: readonly string[]
 }
 
-/** One line of the list of errors that an operator sees before deleting items. */
+/** The items whose errors have one pattern. */
 export type ErrorLine = {
   /** The number of items. */
   readonly count: number
@@ -32,6 +33,8 @@ export type ErrorLine = {
    */
   readonly distinct: number
   readonly example: string | undefined
+  /** The latest of the times that were added with these errors. */
+  readonly lastAt: Date | undefined
 }
 
 export function splitError(error: string): SplitError {
@@ -65,30 +68,37 @@ export class ErrorPatterns {
   }
 }
 
-/**
- * Lists all errors for an operator who is about to delete their items, the most frequent first.
- *
- * @param counts The number of items with each error.
- * @param each Visits all entries. The console passes a function that lets the event loop run.
- */
-export async function errorLinesOf(
-  counts: ReadonlyMap<string, number>,
-  each: <T>(items: Iterable<T>, visit: (item: T) => void) => Promise<void> | void = visitAll,
-): Promise<ErrorLine[]> {
-  const patterns = new ErrorPatterns()
-  await each(counts.keys(), (error) => patterns.add(splitError(error)))
-  const lines = new Map<string, ErrorLine>()
-  await each(counts, ([error, count]) => {
-    const pattern = patterns.patternOf(splitError(error))
-    const known = lines.get(pattern)
-    lines.set(pattern, {
-      count: count + (known?.count ?? 0),
-      error: known === undefined ? error : pattern,
-      distinct: 1 + (known?.distinct ?? 0),
-      example: known && (known.example ?? known.error),
+/** Counts the errors of items, and lists them by pattern. */
+export class ErrorList {
+  readonly #errors = new Map<string, Pick<ErrorLine, 'count' | 'lastAt'>>()
+  readonly #patterns = new ErrorPatterns()
+
+  has(error: string): boolean {
+    return this.#errors.has(error)
+  }
+
+  add(error: string, at?: Date): void {
+    const known = this.#errors.get(error)
+    if (known === undefined) this.#patterns.add(splitError(error))
+    this.#errors.set(error, { count: 1 + (known?.count ?? 0), lastAt: later(at, known?.lastAt) })
+  }
+
+  /** Resolves with one line for each pattern, the most frequent first. */
+  async lines(): Promise<ErrorLine[]> {
+    const lines = new Map<string, ErrorLine>()
+    await inSlices(this.#errors, ([error, { count, lastAt }]) => {
+      const pattern = this.#patterns.patternOf(splitError(error))
+      const known = lines.get(pattern)
+      lines.set(pattern, {
+        count: count + (known?.count ?? 0),
+        error: known === undefined ? error : pattern,
+        distinct: 1 + (known?.distinct ?? 0),
+        example: known && (known.example ?? known.error),
+        lastAt: later(lastAt, known?.lastAt),
+      })
     })
-  })
-  return [...lines.values()].sort((left, right) => right.count - left.count)
+    return [...lines.values()].sort((left, right) => right.count - left.count)
+  }
 }
 
 /**
@@ -111,6 +121,6 @@ export function fitsPattern(error: string, text: string, shown: (part: string) =
   return words.every(fitsWord) && text.slice(at) === fixed.at(-1)
 }
 
-function visitAll<T>(items: Iterable<T>, visit: (item: T) => void): void {
-  for (const item of items) visit(item)
+function later(left: Date | undefined, right: Date | undefined): Date | undefined {
+  return left === undefined || (right !== undefined && right > left) ? right : left
 }

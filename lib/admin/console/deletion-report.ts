@@ -8,7 +8,7 @@ import type { IncomingMessage } from 'node:http'
 import type { Session } from '../../app/session/session.js'
 import type { Found, ListedState } from '../../recipes/queue/listing.js'
 import type { OpenQueue } from '../../recipes/queue/stored/open-queue.js'
-import { errorLinesOf } from '../error-pattern.js'
+import { ErrorList } from '../error-pattern.js'
 import type { ErrorLine } from '../error-pattern.js'
 import { changeTimeOf, localTableOf } from '../queue-figures.js'
 import { inSlices } from '../slices.js'
@@ -43,15 +43,14 @@ export async function deletionReport(session: Session, query: Query): Promise<De
   const queue = openQueue(session, query.required('path'))
   const state = query.choice('state', ['waiting', 'delayed', 'dead', 'completed'])
   const jobs = await chosenJobs(queue, state, query)
-  const counts = new Map<string, number>()
+  const errors = new ErrorList()
   const digests: string[] = []
   await forEachError(queue, state === 'completed' ? [] : jobs, (_, error) => {
     if (error === undefined) return
-    if (!counts.has(error)) digests.push(digestOf(error))
-    counts.set(error, (counts.get(error) ?? 0) + 1)
+    if (!errors.has(error)) digests.push(digestOf(error))
+    errors.add(error)
   })
-  const errors = await errorLinesOf(counts, inSlices)
-  return { count: jobs.length, errors, digests: digests.join('') }
+  return { count: jobs.length, errors: await errors.lines(), digests: digests.join('') }
 }
 
 /**

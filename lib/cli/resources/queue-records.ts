@@ -3,7 +3,7 @@ import { showTyped, showTypedData } from '../../admin/shown-value.js'
 import type { ListedItem } from '../../recipes/queue/listed-item.js'
 import type { CompletedItem } from '../../recipes/queue/listed-item.js'
 import { tryParseJson, findRoundedInteger } from '../json-values.js'
-import { CELL_LENGTH } from './error-groups.js'
+import { CELL_LENGTH } from './error-filter.js'
 import { excerpt } from './records.js'
 import type { OutputRecord } from './records.js'
 

@@ -3,10 +3,11 @@
  * `Queue`. dispatch.ts parses the arguments and calls these actions. `--error`, `--id` and `--name`
  * filter the items. A *dead letter* is an item that is no longer retried automatically.
  */
-import { errorLinesOf } from '../../admin/error-pattern.js'
+import { ErrorList } from '../../admin/error-pattern.js'
 import type { ErrorLine } from '../../admin/error-pattern.js'
 import { extrasOf, fetchExtras } from '../../admin/queue-figures.js'
 import { storedTextOf } from '../../admin/shown-text.js'
+import { escaped } from '../../core/base/brief.js'
 import { KEY_UNITS_MAX } from '../../core/base/limits.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { OpenQueue } from '../../recipes/queue/stored/open-queue.js'
@@ -17,7 +18,7 @@ import { Queue } from '../../recipes/queue/queue.js'
 import { flagValues } from '../command.js'
 import { usageFailure } from '../failure.js'
 import { confirmDeletion } from '../confirm.js'
-import { ErrorGroups, matchesError } from './error-groups.js'
+import { matchesError } from './error-filter.js'
 import { notFound } from './dispatch.js'
 import type { ResourceType, Resource } from './dispatch.js'
 import { recordOf, rowOf } from './queue-records.js'
@@ -87,7 +88,11 @@ function countCompleted({ session, path }: Resource): Promise<number> {
 
 async function show(resource: Resource): Promise<void> {
   const record = { name: resource.name, ...(await summary(resource)) }
-  const errors = (await groupsOf(resource, 'dead')).largestFirst()
+  const dead = new ErrorList()
+  for await (const { error = '', failedAt } of itemsOf(resource, 'dead')) dead.add(error, failedAt)
+  const errors = (await dead.lines()).map(({ count, lastAt, error }) => {
+    return { count, lastAt, error: escaped(error) }
+  })
   resource.output.result({ ...record, errors }, () => {
     const [rows, rest] = [errors.slice(0, GROUPS_MAX), errors.slice(GROUPS_MAX)]
     const count = rest.reduce((sum, group) => sum + group.count, 0)
@@ -168,16 +173,15 @@ async function retry(resource: Resource): Promise<void> {
 async function clear(resource: Resource, state: Exclude<State, 'running'>): Promise<void> {
   const { name, output, signal } = resource
   const items = await matchingErrors(resource, state)
-  const counts = new Map<string, number>()
-  for (const error of items.values())
-    if (error !== undefined) counts.set(error, (counts.get(error) ?? 0) + 1)
-  const errors = await errorLinesOf(counts)
+  const shown = new ErrorList()
+  for (const error of items.values()) if (error !== undefined) shown.add(error)
+  const errors = await shown.lines()
   if (items.size > 0) {
     const what = `${pluralize(items.size, nounOf(state))} of ${titleOf(resource)}`
     await confirmDeletion(resource, what, rowsText(errors.map(errorRowOf)))
   }
   const filter = (job: Job): boolean =>
-    items.has(identityOf(job)) && (job.error === undefined || counts.has(job.error))
+    items.has(identityOf(job)) && (job.error === undefined || shown.has(job.error))
   const onProgress = (done: number, total: number): void => output.progress('clearing', done, total)
   const deleted = await queueOf(resource).clear(state, { filter, onProgress, signal })
   output.result({ name, deleted, errors }, () => `deleted ${pluralize(deleted, nounOf(state))}\n`)
@@ -225,12 +229,6 @@ function storedNameOf({ session, path }: Resource, shown: string): Promise<strin
       Array.from(jobs.values()).some(({ options }) => options?.name === name),
     )
   return storedTextOf(shown, exists)
-}
-
-async function groupsOf(resource: Resource, state: State): Promise<ErrorGroups> {
-  const groups = new ErrorGroups()
-  for await (const { error = '', failedAt } of itemsOf(resource, state)) groups.add(error, failedAt)
-  return groups
 }
 
 async function* itemsOf(resource: Resource, state: State): AsyncGenerator<Job> {

@@ -6,7 +6,6 @@ import type { ExecutionContext } from 'ava'
 import type { Flags } from '../../../lib/cli/command.js'
 import { confirmDeletion } from '../../../lib/cli/confirm.js'
 import type { Resource, ResourceType } from '../../../lib/cli/resources/dispatch.js'
-import { ErrorGroups } from '../../../lib/cli/resources/error-groups.js'
 import { LIMIT } from '../../../lib/cli/resources/limit.js'
 import { recordOf, rowOf } from '../../../lib/cli/resources/queue-records.js'
 import { QUEUE } from '../../../lib/cli/resources/queue.js'
@@ -188,17 +187,6 @@ test('the key of a store or a limit is found by its escaped form', async (t) => 
   t.regex((await store.run('get', 'a\\nb')).join(), /^key a\\nb,value 1,ttlMs [23]\d{9}$/)
   await new RateLimiter(limit.session, limit.path, { limit: 9, interval: 60_000 }).consume('a\nb')
   t.deepEqual(await limit.run('reset', 'a\\nb'), ['gave back 1 point'])
-})
-
-test('a group of errors has the time of its latest one, and its text if all are equal', (t) => {
-  const groups = new ErrorGroups()
-  const orders = Array.from({ length: 11 }, (_, n) => `order ${n}`)
-  for (const [at, error] of ['disk 1', ...orders, 'disk 1', 'order 2'].entries())
-    groups.add(error, new Date(at))
-  t.deepEqual(groups.largestFirst(), [
-    { count: 12, lastAt: new Date(13), error: 'order *' },
-    { count: 2, lastAt: new Date(12), error: 'disk 1' },
-  ])
 })
 
 test.serial('a terminal gets 50 rows, unless the output is JSON', async (t) => {

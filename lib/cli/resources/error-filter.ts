@@ -1,9 +1,8 @@
 /**
- * Groups the error messages of a queue's items for `vivarium queue`, and matches them against
- * `--error`. Messages are in one group if they have the same *pattern*: the message with `*` for
- * each word that varies, such as an id (admin/error-pattern.ts).
+ * Matches the errors of a queue's items against `--error`. Its value may be a *pattern*: an error
+ * with `*` for each word that varies, such as an id (admin/error-pattern.ts).
  */
-import { ErrorPatterns, fitsPattern, splitError } from '../../admin/error-pattern.js'
+import { fitsPattern } from '../../admin/error-pattern.js'
 import { escaped } from '../../core/base/brief.js'
 import { excerpt } from './records.js'
 
@@ -18,36 +17,6 @@ const STATUS_OR_WORD =
   /((?:^|(?:HTTP|[Ss]tatus|[Cc]ode|answer(?:s|ed)|return(?:s|ed)|with|got):? |: )[3-5]\d\d\b|[3-5]\d\d(?= [A-Z]))|[\w@-]+(?:\.[\w@-]+)*/g
 /** The start of an error names its cause, so only this much is searched for a status. */
 const SEARCHED_LENGTH = 400
-
-export type ErrorGroup = {
-  readonly count: number
-  readonly lastAt: Date | undefined
-  /** `*` stands for the words that may differ. */
-  readonly error: string
-}
-
-export class ErrorGroups {
-  /** By error. The one that was added last comes last. */
-  readonly #errors = new Map<string, Omit<ErrorGroup, 'error'>>()
-  readonly #patterns = new ErrorPatterns()
-
-  add(error: string, lastAt: Date | undefined): void {
-    const count = this.#errors.get(error)?.count ?? 0
-    if (!this.#errors.delete(error)) this.#patterns.add(splitError(error))
-    this.#errors.set(error, { count: count + 1, lastAt })
-  }
-
-  largestFirst(): ErrorGroup[] {
-    const groups = new Map<string, ErrorGroup>()
-    for (const [error, { count, lastAt }] of this.#errors) {
-      const pattern = this.#patterns.patternOf(splitError(error))
-      const known = groups.get(pattern)
-      const shown = escaped(known === undefined ? error : pattern)
-      groups.set(pattern, { count: count + (known?.count ?? 0), lastAt, error: shown })
-    }
-    return [...groups.values()].sort((left, right) => right.count - left.count)
-  }
-}
 
 /**
  * True if `error` matches `text`, a value of `--error`: the error contains the text, or the command
