@@ -23,7 +23,7 @@ const NODE = 'node:*'
 
 export const LAYERS = {
   cli: {
-    packages: [NODE, 'debug', 'ms', 'properties-file/parser'],
+    packages: [NODE, 'ms', 'properties-file/parser'],
     // It is loaded on first use.
     onlyTypes: ['properties-file/parser'],
     only: [
@@ -58,7 +58,7 @@ export const LAYERS = {
     onlyTypes: ['shell/directory'],
   },
   cluster: {
-    packages: [NODE, 'debug', 'dotenv'],
+    packages: [NODE, 'dotenv'],
     // It is loaded on first use.
     onlyTypes: ['dotenv'],
     only: [
@@ -86,7 +86,7 @@ export const LAYERS = {
     ],
   },
   gateway: {
-    packages: [NODE, 'debug'],
+    packages: [NODE],
     only: ['app', 'shell/tls', 'shell/jute', 'shell/time', ...COMMON],
   },
   recipes: { packages: ['croner', 'node:module'], only: API, never: REPLICA_SESSION },
@@ -96,7 +96,7 @@ export const LAYERS = {
   'app/join': { packages: [NODE], onlyTypes: REPLICA },
   'app/archive': { packages: [NODE] },
   'app/convert': { packages: [NODE, 'adler-32'] },
-  'app/tools': { packages: [NODE, 'debug'] },
+  'app/tools': { packages: [NODE] },
   'app/view': { packages: [NODE], onlyTypes: [...REPLICA, 'shell'] },
   'app/session': { packages: [NODE], onlyTypes: [...REPLICA, 'shell'] },
   'app/api': {
@@ -104,15 +104,15 @@ export const LAYERS = {
     only: ['shell/wire', 'shell/time', 'shell/logging', LOADING, 'core/tree', ...COMMON],
   },
 
-  'shell/thread': { packages: [NODE, 'debug'] },
-  'shell/host': { packages: [NODE, 'debug'] },
-  'shell/directory': { packages: [NODE, 'debug'], onlyTypes: REPLICA },
+  'shell/thread': { packages: [NODE] },
+  'shell/host': { packages: [NODE] },
+  'shell/directory': { packages: [NODE], onlyTypes: REPLICA },
   'shell/storage': {
-    packages: [NODE, 'debug', 'better-sqlite3'],
+    packages: [NODE, 'better-sqlite3'],
     onlyTypes: [...REPLICA, 'core/tree'],
   },
   'shell/transport': {
-    packages: [NODE, 'debug', 'node-ipc'],
+    packages: [NODE, 'node-ipc'],
     onlyTypes: [...REPLICA, 'core/tree'],
   },
   'shell/platform': {

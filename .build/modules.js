@@ -30,17 +30,6 @@ const WHOLE = [
  */
 const CLIENT = 'client/index.js'
 
-/**
- * Stands for the package `debug`, which throws while it loads in an ES module that esbuild has
- * bundled. That error would come before the advice of lib/shell/thread/own-file.ts.
- */
-const DEBUG = `try {
-  module.exports = require('debug')
-} catch {
-  module.exports = () => () => {}
-}
-`
-
 /** An allowance for the files of packages that Node reads together with ours. */
 const PACKAGE_FILE_COUNT = 8
 
@@ -88,7 +77,6 @@ export async function writeModules() {
   // `links` takes each importer for a file of the top folder. Only the preload of workers is not.
   const preload = join(to, files.get('cluster/worker.js'))
   writeFileSync(preload, readFileSync(preload, 'utf8').replaceAll(' from "./', ' from "../'))
-  writeFileSync(join(to, 'debug.cjs'), DEBUG)
   addFileCounts()
   for (const entry of publicEntries.filter((path) => path !== 'index.js')) {
     writeFileSync(
@@ -135,7 +123,6 @@ function links(files, written) {
   return {
     name: 'links',
     setup({ onResolve, onLoad }) {
-      onResolve({ filter: /^debug$/ }, () => ({ path: './debug.cjs', external: true }))
       // On Windows, the path of an entry point begins with a drive.
       onResolve({ filter: /^([./]|\w:)/ }, ({ path, kind, resolveDir, namespace, importer }) => {
         if (namespace === 'written') return { path, external: true }

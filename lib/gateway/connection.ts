@@ -8,7 +8,7 @@
  * together in a microtask.
  */
 import type { Socket } from 'node:net'
-import createDebug from 'debug'
+import { Log } from '../app/api/log.js'
 import { explain } from '../core/base/explanation.js'
 import { isError, reasonOf } from '../core/base/kind.js'
 import type { Identity } from '../core/protocol/acl.js'
@@ -49,7 +49,7 @@ import { JuteWriter } from '../shell/jute/writer.js'
 import type { ConnectionReport, GatewayReport } from './report.js'
 import { isKnownWord, isWord } from './words.js'
 
-const log = createDebug('vivarium:gateway')
+const log = new Log('gateway')
 
 /** The part of the gateway that its connections use. */
 export interface ConnectionHost {
@@ -115,7 +115,7 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
     socket.on('data', (chunk: Buffer) => this.#onData(chunk))
     socket.on('drain', () => this.#scheduleReadAndFlush())
     socket.on('error', (error) => {
-      log('%s: %s', this.name, error.message)
+      log.debug('%s: %s', this.name, error.message)
       // Without this call, a TLS socket would stay open after an invalid TLS record, and buffer all
       // further input.
       socket.destroy()
@@ -236,7 +236,7 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
    */
   refuse(reason: CloseReason, detail: string): void {
     if (this.#isOver) return
-    log('%s: %s: %s', this.name, reason, detail)
+    log.debug('%s: %s: %s', this.name, reason, detail)
     this.#host.refused(reason)
     this.end()
   }
@@ -249,7 +249,7 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
 
   reportDefect(error: unknown, consequence: string): void {
     const stack = isError(error) ? (error.stack ?? '') : ''
-    log('%s: INTERNAL_ERROR: %s', this.name, stack || error)
+    log.failure(error, '%s: INTERNAL_ERROR', this.name)
     this.#host.refused('INTERNAL_ERROR')
     // Each request may meet the same defect, with other values in its message. So its source
     // location identifies the defect.
@@ -453,9 +453,9 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
     })
   }
 
-  #abort(reason: CloseReason, detail: unknown): void {
+  #abort(reason: CloseReason, detail: string): void {
     if (!this.#isOver) {
-      log('%s: %s: %s', this.name, reason, detail)
+      log.debug('%s: %s: %s', this.name, reason, detail)
       this.#host.refused(reason)
     }
     this.destroy()

@@ -1,7 +1,7 @@
 /** The gateway's server: it accepts ZooKeeper clients and keeps track of their connections. */
-import createDebug from 'debug'
 import { createServer } from 'node:net'
 import type { AddressInfo, Server, Socket } from 'node:net'
+import { Log } from '../app/api/log.js'
 import { warnOfLoopbackServer } from '../app/join/loopback-warning.js'
 import { countGateway } from '../app/view/gateway-count.js'
 import type { ReplicaHandle, Session } from '../app/session/session.js'
@@ -26,7 +26,7 @@ import { ExpiryWatch } from '../app/api/expiry-watch.js'
 import { serviceOf } from '../app/session/service.js'
 import type { SharedSource } from '../app/session/service.js'
 
-const log = createDebug('vivarium:gateway')
+const log = new Log('gateway')
 
 /**
  * A running gateway, as {@link serve} returns it: a TCP server for ZooKeeper's clients. It keeps
@@ -125,9 +125,9 @@ export class Gateway {
     this.#address = bound.address
     this.#port = bound.port
     warnOfLoopbackServer('the gateway', host, bound.address)
-    this.#server.on('error', (error) => log('listening: %s', error.message))
+    this.#server.on('error', (error) => log.debug('listening: %s', error.message))
     this.#sweepLater()
-    log('listening on %s:%d', bound.address, bound.port)
+    log.debug('listening on %s:%d', bound.address, bound.port)
   }
 
   /** @internal Called only by `serve`. The watch has the credentials until the gateway closes. */
@@ -183,7 +183,7 @@ export class Gateway {
       socket.on('error', () => undefined)
       socket.destroy()
       this.#count('TOO_MANY_CONNECTIONS')
-      log('%s: more than %d connections', address, connectionsPerAddress)
+      log.debug('%s: more than %d connections', address, connectionsPerAddress)
       return
     }
     this.#perAddress.set(address, known + 1)
@@ -200,7 +200,7 @@ export class Gateway {
       {
         accepted: (socket) => this.#connect(socket),
         refused: (reason, detail) => {
-          log('%s: %s', reason, detail)
+          log.debug('%s: %s', reason, detail)
           this.#count(reason)
         },
       },

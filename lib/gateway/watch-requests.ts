@@ -2,7 +2,7 @@
  * Answers requests about watches. They only decide which events this session gets, so they need no
  * leader.
  */
-import createDebug from 'debug'
+import { Log } from '../app/api/log.js'
 import { ERRNO } from '../core/protocol/error-code.js'
 import type { WatchEvent, WatchKind } from '../core/protocol/watch-event.js'
 import type { Zxid } from '../core/protocol/zxid.js'
@@ -19,7 +19,7 @@ import type {
 import { DONE, refusal } from './reads.js'
 import type { Answer } from './reads.js'
 
-const log = createDebug('vivarium:gateway')
+const log = new Log('gateway')
 
 export type WatchRequest = RequestOf<
   'addWatch' | 'checkWatches' | 'removeWatches' | 'setWatches' | 'setWatches2'
@@ -92,7 +92,7 @@ function setWatches(
     persistentRecursive: isNewer ? request.persistentRecursiveWatches : [],
   }
   if (!catchUp(session, lists, zxid, notify)) {
-    log(
+    log.debug(
       'session %d watches too many znodes recursively: the missed changes are not reported',
       session.id,
     )

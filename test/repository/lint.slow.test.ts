@@ -308,7 +308,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
   'lib/index.ts': "export * from './app/session/sample.js'",
   'lib/recipes/index.ts': "export * from './sample.js'",
   'lib/shell/wire/packs.ts': "import 'msgpackr/pack'",
-  'lib/shell/storage/stores.ts': "import 'better-sqlite3'\nimport 'node:fs'\nimport 'debug'",
+  'lib/shell/storage/stores.ts': "import 'better-sqlite3'\nimport 'node:fs'",
   'lib/shell/transport/links.ts': "import 'node-ipc'\nimport 'node:net'",
   'lib/shell/host/clock.ts': 'export const at: number = performance.now()',
   'lib/shell/host/own-class.ts':

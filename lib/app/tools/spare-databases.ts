@@ -3,7 +3,7 @@
  * the directory has all their txns. docs/internals/directories.md has the rule.
  */
 import { readdirSync, statSync } from 'node:fs'
-import createDebug from 'debug'
+import { Log } from '../api/log.js'
 import type { Zxid } from '../../core/protocol/zxid.js'
 import type { DatabaseSummary } from '../../core/replica/start-rule.js'
 import { instanceIdsOf } from '../../shell/directory/instance-file.js'
@@ -17,7 +17,7 @@ import { performance, setTimeout } from '../../shell/time/real-time.js'
 import { openLiveState } from './live-state.js'
 import type { LiveStatus } from './live-state.js'
 
-const log = createDebug('vivarium:slots')
+const log = new Log('slots')
 
 /** How long to wait for an answer, and for the adoption of a voter that has just exited. */
 const WAIT_MS = 5000
@@ -35,7 +35,7 @@ export async function removeSpareDatabases(dir: string, since: number): Promise<
     while (!(await tryToRemove(dir, since)) && performance.now() < end)
       await new Promise<void>((resolve) => setTimeout(resolve, PAUSE_MS))
   } catch (error) {
-    log('the spare databases of %s cannot be removed: %o', dir, error)
+    log.failure(error, 'the spare databases of %s cannot be removed', dir)
   }
 }
 
@@ -80,7 +80,7 @@ function removeIfSpare(dir: string, id: number, mains: readonly LiveStatus[]): b
     const isSpare =
       summary !== undefined &&
       mains.some(({ clusterId, state }) => isCoveredBy(summary, clusterId, state?.zxid))
-    log('%s is %s: %o', path, isSpare ? 'deleted' : 'kept', summary)
+    log.debug('%s ends at %s, and is %s', path, summary?.last, isSpare ? 'deleted' : 'kept')
     if (!isSpare) return false
     removeDatabase(path)
     rmSync(ackedGenerationPathOf(path), { force: true })

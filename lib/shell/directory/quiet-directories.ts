@@ -4,11 +4,11 @@
  */
 import { readdirSync, statSync, statfsSync } from 'node:fs'
 import type { Stats } from 'node:fs'
-import createDebug from 'debug'
+import { Log } from '../logging/log.js'
 import { HAS_PROC } from '../platform/system.js'
 import { FILE_SYSTEMS } from './published-zxid.js'
 
-const log = createDebug('vivarium:slots')
+const log = new Log('slots')
 
 const XFS = 0x58_46_53_42
 /** Two changes within the resolution of `ctime`, which can be a second, get the same time. */
@@ -59,7 +59,7 @@ function statsOf(path: string): Stats | undefined {
   try {
     return statSync(path, { throwIfNoEntry: false })
   } catch (error) {
-    log('%s cannot be examined: %o', path, error)
+    log.failure(error, '%s cannot be examined', path)
     return undefined
   }
 }
@@ -74,7 +74,7 @@ function showsAllChanges(path: string): boolean {
     if (!FILE_SYSTEMS.has(type) && type !== XFS) return false
     return !readdirSync(path, { withFileTypes: true }).some((entry) => entry.isSymbolicLink())
   } catch (error) {
-    log('%s cannot be examined: %o', path, error)
+    log.failure(error, '%s cannot be examined', path)
     return false
   }
 }

@@ -6,7 +6,7 @@
  */
 import { closeSync, existsSync, statSync, writeSync } from 'node:fs'
 import { hostname } from 'node:os'
-import createDebug from 'debug'
+import { Log } from '../logging/log.js'
 import type { ProcessIdentity } from '../../core/protocol/member.js'
 import { openNewFile } from '../storage/file-access.js'
 import { readText, rmSync } from '../platform/files.js'
@@ -17,7 +17,7 @@ import type { MemoryUse } from './memory-use.js'
 import { isGone, isStopped, ownPidNamespace, ownProcess } from './process-identity.js'
 import type { Slot } from './slots.js'
 
-const log = createDebug('vivarium:slots')
+const log = new Log('slots')
 
 /** A Mac changes its host name with its network. */
 const FIRST_HOST = hostname()
@@ -70,7 +70,7 @@ export function recordHolder(slot: HeldSlot, incarnationKey?: number, use?: Memo
       closeSync(file)
     }
   } catch (error) {
-    log('the pid cannot be recorded: %o', error)
+    log.failure(error, 'the pid cannot be recorded')
   }
 }
 
@@ -100,7 +100,7 @@ export function eraseHolder(slot: HeldSlot): void {
     rmSync(livenessPathOf(slot), { force: true })
     rmSync(pathOf(slot), { force: true })
   } catch (error) {
-    log('the pid cannot be erased: %o', error)
+    log.failure(error, 'the pid cannot be erased')
   }
 }
 

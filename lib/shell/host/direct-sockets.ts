@@ -1,7 +1,7 @@
 /** The leader's ends of the direct links (core/replica/direct-link.ts). */
 import { randomInt } from 'node:crypto'
 import type { Socket } from 'node:net'
-import createDebug from 'debug'
+import { Log } from '../logging/log.js'
 import { assert } from '../../core/base/assert.js'
 import { DIRECT_QUEUE_BYTES_MAX } from '../../core/base/limits.js'
 import type { DirectLinkId, DirectReply } from '../../core/replica/direct-link.js'
@@ -9,7 +9,7 @@ import type { Input } from '../../core/replica/input.js'
 import { DIRECT_BATCHES, DIRECT_REPLIES } from '../wire/direct.js'
 import type { Traffic } from './traffic.js'
 
-const log = createDebug('vivarium:route')
+const log = new Log('route')
 
 export class DirectSockets {
   readonly #enqueue: (input: Input) => void
@@ -34,7 +34,7 @@ export class DirectSockets {
         for (const batch of decode(chunk)) this.#enqueue({ kind: 'directBatch', id, batch })
         this.#traffic.received(chunk)
       } catch (error) {
-        log('a direct link has sent invalid bytes: %o', error)
+        log.failure(error, 'a direct link has sent invalid bytes')
         socket.destroy()
       }
     })
@@ -53,7 +53,7 @@ export class DirectSockets {
     this.#traffic.sent(frame)
     socket.write(frame)
     if (socket.writableLength <= DIRECT_QUEUE_BYTES_MAX) return
-    log('closes a direct link, because its application does not read')
+    log.debug('closes a direct link, because its application does not read')
     socket.destroy()
   }
 

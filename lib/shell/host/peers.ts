@@ -1,5 +1,5 @@
 /** The links of a host, and the messages that it has not sent over them yet. */
-import createDebug from 'debug'
+import { Log } from '../logging/log.js'
 import type { LinkNumber } from '../../core/replica/input.js'
 import type { Message } from '../../core/replica/message.js'
 import { PART_BYTES } from '../transport/parts.js'
@@ -10,7 +10,7 @@ import { PeerBatch } from './peer-batch.js'
 import type { Run } from './peer-batch.js'
 import type { Traffic } from './traffic.js'
 
-const log = createDebug('vivarium:host')
+const log = new Log('host')
 
 /**
  * If more than this many bytes are queued on a link, further large frames are copied into mapped
@@ -66,7 +66,7 @@ export class Peers {
   close(link: LinkNumber, reason: string): void {
     const peer = this.#peers.get(link)
     if (peer === undefined) return
-    log('closing the link to replica %d: %s', peer.link.peer.replicaId, reason)
+    log.debug('closing the link to replica %d: %s', peer.link.peer.replicaId, reason)
     this.#send(peer.link, peer.batch.take())
     peer.link.close(reason)
   }

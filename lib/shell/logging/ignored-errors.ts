@@ -2,12 +2,10 @@
  * Code that continues after an error names the errors that it expects. Any other error is logged to
  * `vivarium:unexpected`. Nothing here throws.
  */
-import { isError } from '../../core/base/kind.js'
 import type { ErrorCode } from '../../core/protocol/error-code.js'
-import { Log, errorName } from './log.js'
+import { Log, errorName, placeOf } from './log.js'
 
 const log = new Log('unexpected')
-const FRAMES_MAX = 4
 
 /** A code of this library, Node or SQLite, or the name of an error without a code. */
 export type ErrorName =
@@ -71,20 +69,4 @@ function matches(error: unknown, expected: Expected): boolean {
   if (typeof expected === 'string') return errorName(error) === expected
   if ('aborted' in expected) return expected.aborted && error === expected.reason
   return expected.some((name) => matches(error, name))
-}
-
-/** Returns the error's path and its first stack frames, without its message. */
-function placeOf(error: unknown): string {
-  try {
-    if (!isError(error)) return ''
-    const { stack = '', message } = error
-    const path = 'path' in error && typeof error.path === 'string' ? ` for ${error.path}` : ''
-    const start = stack.indexOf(message)
-    const frames =
-      start < 0 ? null : stack.slice(start + message.length).match(/(?<=\n {3}) at .*/g)
-    return path + (frames ?? []).slice(0, FRAMES_MAX).join(',')
-    // oxlint-disable-next-line errors/named-catch -- a program's getter can throw anything
-  } catch {
-    return ''
-  }
 }

@@ -5,12 +5,14 @@
 import { createRequire } from 'node:module'
 import type createDebug from 'debug'
 import { escaped } from '../../core/base/brief.js'
+import { explain } from '../../core/base/explanation.js'
 import { codeOf, isError } from '../../core/base/kind.js'
 
 /** Objects are excluded, because they may contain a program's values. */
 type LogArgument = string | number | boolean | undefined
 
 const ARGUMENT_UNITS_MAX = 1000
+const FRAMES_MAX = 4
 
 /** One namespace of the debug log. */
 export class Log {
@@ -35,6 +37,11 @@ export class Log {
   debug(format: string, ...args: LogArgument[]): void {
     if (this.isEnabled) this.#debug!(format, ...args.map(printable))
   }
+
+  /** Like `debug`, and adds the error's message and place. A program's error needs `errorName`. */
+  failure(error: unknown, format: string, ...args: LogArgument[]): void {
+    if (this.isEnabled) this.debug(`${format}: %s%s`, ...args, explain(error), placeOf(error))
+  }
 }
 
 /**
@@ -46,6 +53,22 @@ export function errorName(thrown: unknown): string {
     // oxlint-disable-next-line errors/named-catch -- a program's getter can throw anything
   } catch {
     return 'an unreadable error'
+  }
+}
+
+/** Returns the error's path and its first stack frames, without its message. */
+export function placeOf(error: unknown): string {
+  try {
+    if (!isError(error)) return ''
+    const { stack = '', message } = error
+    const path = 'path' in error && typeof error.path === 'string' ? ` for ${error.path}` : ''
+    const start = stack.indexOf(message)
+    const frames =
+      start < 0 ? null : stack.slice(start + message.length).match(/(?<=\n {3}) at .*/g)
+    return path + (frames ?? []).slice(0, FRAMES_MAX).join(',')
+    // oxlint-disable-next-line errors/named-catch -- a program's getter can throw anything
+  } catch {
+    return ''
   }
 }
 

@@ -1,5 +1,5 @@
 /** Summarizes a stopped database for the start rule, without a lock and without a write. */
-import createDebug from 'debug'
+import { Log } from '../logging/log.js'
 import type { DatabaseSummary } from '../../core/replica/start-rule.js'
 import { isOneOf } from '../logging/ignored-errors.js'
 import { hasWal, inspectHeader } from './database-file.js'
@@ -7,7 +7,7 @@ import { matchFiles } from './file-match.js'
 import { isWitnessed } from './generation.js'
 import { storageErrorOf } from './storage-error.js'
 
-const log = createDebug('vivarium:slots')
+const log = new Log('slots')
 
 /**
  * Returns `undefined` if the database is damaged, replaces a damaged one, or cannot be read. Its
@@ -28,7 +28,7 @@ export function summaryOf(path: string): DatabaseSummary | undefined {
     return { clusterId, hasVote, voterIds: row.voterIds, last, decided, mismatch }
   } catch (error) {
     if (isOneOf(error, 'EMFILE', 'ENFILE', 'ENOMEM')) throw storageErrorOf(path, error)
-    log('%s cannot be summarized: %o', path, error)
+    log.failure(error, '%s cannot be summarized', path)
     return undefined
   }
 }

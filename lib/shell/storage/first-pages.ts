@@ -7,8 +7,8 @@
  * pages, so SQLite gets a copy of only those, in memory.
  */
 import { closeSync, readSync } from 'node:fs'
-import createDebug from 'debug'
 import type Database from 'better-sqlite3'
+import { Log } from '../logging/log.js'
 import { openSync } from '../platform/files.js'
 import { walPathOf } from './database-file.js'
 import { readMeta } from './meta-row.js'
@@ -19,7 +19,7 @@ import { sqlite } from './sqlite.js'
 import { checkWal } from './wal-check.js'
 import type { WalFinding } from './wal-check.js'
 
-const log = createDebug('vivarium:storage')
+const log = new Log('storage')
 
 /** Enough for the schema and the root pages of all tables. */
 const FIRST_BYTES = 128 * 1024
@@ -85,7 +85,7 @@ function rowsIn(pages: Buffer): Rows | undefined {
   try {
     return readRows(database)
   } catch (error) {
-    log('the first pages of a database cannot be read: %o', error)
+    log.failure(error, 'the first pages of a database cannot be read')
     return undefined
   } finally {
     database.close()

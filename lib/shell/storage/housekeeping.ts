@@ -13,14 +13,14 @@
  * need such a rebuild of each existing database first, and adds pages to ordinary commits.
  */
 import type Database from 'better-sqlite3'
-import createDebug from 'debug'
+import { Log } from '../logging/log.js'
 import type { Zxid } from '../../core/protocol/zxid.js'
 import { checkpoint, FORMAT_VERSION } from './database-file.js'
 import { batchId } from './recovery.js'
 import type { Position } from './position-row.js'
 import { codeOf } from './storage-error.js'
 
-const debug = createDebug('vivarium:storage')
+const log = new Log('storage')
 
 /** Size of the WAL from which a checkpoint is worthwhile. */
 const CHECKPOINT_BYTES = 2 * 1024 * 1024
@@ -199,10 +199,10 @@ export class Housekeeping {
     this.#checkpoint()
     try {
       this.#database.exec('VACUUM')
-      debug('%o has given back %d bytes', this.#database.name, freeBytes)
+      log.debug('%s has given back %d bytes', this.#database.name, freeBytes)
     } catch (error) {
       if (!ROLLED_BACK.test(codeOf(error))) throw error
-      debug('%o cannot be shrunk: %s', this.#database.name, codeOf(error))
+      log.debug('%s cannot be shrunk: %s', this.#database.name, codeOf(error))
     }
     this.#checkpoint()
     // SQLite truncates the WAL only at the next commit, and an idle replica has none.

@@ -9,7 +9,7 @@
 import { closeSync, fstatSync, readSync } from 'node:fs'
 import { dirname } from 'node:path'
 import type Database from 'better-sqlite3'
-import createDebug from 'debug'
+import { Log } from '../logging/log.js'
 import { sleep } from '../time/sleep.js'
 import { openSync } from '../platform/files.js'
 import { shellQuote } from '../../core/base/shell-quote.js'
@@ -43,7 +43,7 @@ import { StorageError } from './storage-error.js'
 import type { StorageIdentity } from './storage.js'
 import { CHANGED, readLastCommit, rewriteLastCommit } from './wal-check.js'
 
-const log = createDebug('vivarium:storage')
+const log = new Log('storage')
 
 const READ_BYTES = 64 * 1024
 const STALE_WAL = 'its WAL is older than the database'
@@ -110,7 +110,7 @@ export function openIncarnation(options: OpeningOptions): Opened {
 }
 
 function openWithoutWal(options: OpeningOptions): Opened {
-  log('%s: %s, and is set aside', options.path, STALE_WAL)
+  log.debug('%s: %s, and is set aside', options.path, STALE_WAL)
   setWalAside(options.path)
   return openIncarnation(options)
 }

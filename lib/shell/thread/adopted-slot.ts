@@ -3,7 +3,7 @@
  * possible, its replica starts from the tree of this thread (warm-replica.ts). Otherwise it loads
  * its disk in a further thread.
  */
-import createDebug from 'debug'
+import { Log } from '../logging/log.js'
 import type { SharedTree } from '../../core/replica/shared-tree.js'
 import { SlotLock } from '../storage/slot-lock.js'
 import { lentPathOf } from '../directory/lent-slots.js'
@@ -12,7 +12,7 @@ import type { ThreadOptions } from './thread-options.js'
 import type { ParentCalls } from './parent-calls.js'
 import { WarmReplica, fitsBesideOwnReplica } from './warm-replica.js'
 
-const log = createDebug('vivarium:adoption')
+const log = new Log('adoption')
 
 /** What an adopted slot uses of this process's own replica. */
 export interface Adopter {
@@ -61,7 +61,7 @@ export class AdoptedSlot {
     const events = {
       voters: (voterIds: readonly number[]): void => void (this.voterIds = voterIds),
       failed: (reason: unknown): void => {
-        log('slot %d, which replica %d hosts, has failed: %o', id, adopter.id, reason)
+        log.failure(reason, 'slot %d, which replica %d hosts, has failed', id, adopter.id)
         this.lent.release()
         onFailure()
       },

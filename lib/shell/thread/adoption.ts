@@ -11,7 +11,7 @@
  * A process that changes the number of voters also hosts the free slots that the change needs.
  */
 import { randomInt } from 'node:crypto'
-import createDebug from 'debug'
+import { Log } from '../logging/log.js'
 import { codeOf } from '../../core/base/kind.js'
 import type { ReplicaStatus } from '../../core/replica/view-message.js'
 import { isLocked } from '../storage/slot-lock.js'
@@ -24,7 +24,7 @@ import type { ThreadOptions } from './thread-options.js'
 import { isTaken } from './open-slot.js'
 import { exists } from '../platform/presence.js'
 
-const log = createDebug('vivarium:adoption')
+const log = new Log('adoption')
 
 /**
  * The intervals between two checks for free or wanted slots: short for a while after a change, then
@@ -258,7 +258,7 @@ export class Adoption {
       })
     } catch (error) {
       // The directory cannot be read, or its disk is full. This process's own replica reports that.
-      log('cannot check the slots: %o', error)
+      log.failure(error, 'cannot check the slots')
     }
     this.#schedule()
   }
@@ -388,7 +388,7 @@ export class Adoption {
       })
       // Another process is already adopting the slot.
       if (!isOpen) return
-      log('replica %d hosts slot %d', this.#ownId, id)
+      log.debug('replica %d hosts slot %d', this.#ownId, id)
       this.#adopted.set(id, slot)
       // A process that still waits for a slot has missed this one while it was free, so that
       // process is assumed to hang. No slot is handed back to it.
@@ -400,13 +400,13 @@ export class Adoption {
       const isDying = isTaken(error) || codeOf(error) === 'SLOT_TAKEN'
       const freeMs = isDying ? now - (this.#freeSince.get(id) ?? -Infinity) : Infinity
       this.#notBefore.set(id, now + Math.min(RETRY_MS, freeMs * BACKOFF_SHARE))
-      log('slot %d cannot be hosted: %o', id, error)
+      log.failure(error, 'slot %d cannot be hosted', id)
     }
     this.#changed()
   }
 
   async #handBack(slot: AdoptedSlot): Promise<void> {
-    log('replica %d hands back slot %d', this.#ownId, slot.id)
+    log.debug('replica %d hands back slot %d', this.#ownId, slot.id)
     this.#waiterHadChance = true
     this.#handedBackAt.set(slot.id, performance.now())
     await this.#closeSlot(slot)

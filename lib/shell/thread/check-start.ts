@@ -1,6 +1,6 @@
 /** Collects the evidence in a directory for the rule of start-rule.ts. It changes no file. */
 import { readdirSync } from 'node:fs'
-import createDebug from 'debug'
+import { Log } from '../logging/log.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { objectionToStart, RESCUED_BACKUP } from '../../core/replica/start-rule.js'
 import type { DirectoryEvidence, SlotEvidence } from '../../core/replica/start-rule.js'
@@ -11,7 +11,7 @@ import { summaryOf } from '../storage/database-summary.js'
 import { isLocked } from '../storage/slot-lock.js'
 import type { ThreadOptions } from './thread-options.js'
 
-const log = createDebug('vivarium:slots')
+const log = new Log('slots')
 
 type Start = Pick<ThreadOptions, 'dir' | 'ensemble' | 'isVisitor'>
 
@@ -78,7 +78,7 @@ function mayBeHeld(lockPath: string): boolean {
     return isLocked(lockPath)
   } catch (error) {
     // The process that tries to take this slot reports the error.
-    log('%s cannot be checked: %o', lockPath, error)
+    log.failure(error, '%s cannot be checked', lockPath)
     return true
   }
 }

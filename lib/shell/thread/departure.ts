@@ -11,7 +11,7 @@
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import createDebug from 'debug'
+import { Log } from '../logging/log.js'
 import type { Slots } from '../directory/slots.js'
 import { ABSENT, isOneOf } from '../logging/ignored-errors.js'
 import type { Host } from '../host/host.js'
@@ -21,7 +21,7 @@ import { rmSync } from '../platform/files.js'
 import type { Adoption } from './adoption.js'
 import { exists } from '../platform/presence.js'
 
-const log = createDebug('vivarium:adoption')
+const log = new Log('adoption')
 
 const CHECK_MS = 20
 const RETRY_MS = 500
@@ -70,7 +70,7 @@ export class Departure {
       this.stays.acquire()
       rmSync(this.#leftPath, { force: true })
     } catch (error) {
-      log('cannot record that this process stays: %o', error)
+      log.failure(error, 'cannot record that this process stays')
       setTimeout(() => this.#stay(), RETRY_MS).unref()
     }
   }
@@ -106,7 +106,7 @@ export class Departure {
         if (await this.#check(free)) return
         checkedAt = performance.now()
       } catch (error) {
-        log('the hand-over has failed: %o', error)
+        log.failure(error, 'the hand-over has failed')
         if (isOneOf(error, ABSENT)) return
         if (performance.now() - checkedAt >= FAILING_MS_MAX) free()
       }

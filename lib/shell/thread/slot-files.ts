@@ -8,7 +8,7 @@ import { readdirSync, statSync } from 'node:fs'
 import type { Stats } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
-import createDebug from 'debug'
+import { Log } from '../logging/log.js'
 import { reasonOf } from '../../core/base/kind.js'
 import { formatZxid } from '../../core/protocol/zxid.js'
 import type { ReplicaStatus } from '../../core/replica/view-message.js'
@@ -35,7 +35,7 @@ import { StorageError, storageErrorOf } from '../storage/storage-error.js'
 import type { Storage, StorageIdentity } from '../storage/storage.js'
 import { sleep } from '../time/sleep.js'
 
-const log = createDebug('vivarium:slots')
+const log = new Log('slots')
 
 /**
  * How long a running deletion of the whole directory may take to get from one file of a slot to the
@@ -242,7 +242,7 @@ export class SlotFiles {
       if (this.isMovedAway || (!this.#isDatabaseMissing && this.ownership() === 'own'))
         return reason
     } catch (error) {
-      log('the files cannot be checked: %o', error)
+      log.failure(error, 'the files cannot be checked')
       if (this.#database.isLinked) return reason
     }
     onRescue()
@@ -261,13 +261,13 @@ export class SlotFiles {
     try {
       this.#rescueAtClose()
     } catch (error) {
-      log('the files cannot be checked: %o', error)
+      log.failure(error, 'the files cannot be checked')
     }
     try {
       // After a deletion, the pid file may be that of another process.
       if (!isExit && isRecordedHolder(this.#slot)) eraseHolder(this.#slot)
     } catch (error) {
-      log('the pid file stays: %o', error)
+      log.failure(error, 'the pid file stays')
     }
     this.#database.close()
     this.#lock.release()

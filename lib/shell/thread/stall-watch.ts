@@ -8,7 +8,7 @@
  */
 import type { Socket } from 'node:net'
 import { join } from 'node:path'
-import createDebug from 'debug'
+import { Log } from '../logging/log.js'
 import { codeOf } from '../../core/base/kind.js'
 import type { ReplicaStatus, StalledVoter } from '../../core/replica/view-message.js'
 import { isLocked } from '../storage/slot-lock.js'
@@ -19,7 +19,7 @@ import { holderOf } from '../directory/slot-holder.js'
 import type { Slots } from '../directory/slots.js'
 import { connectTo, connectErrorOf, showsListener } from '../platform/sockets.js'
 
-const log = createDebug('vivarium:slots')
+const log = new Log('slots')
 
 const CHECK_MS = 500
 /**
@@ -72,7 +72,7 @@ export class StallWatch {
       this.#onChange(others.flatMap((id) => this.#checkVoter(id) ?? []))
     } catch (error) {
       // The directory cannot be read. This process's own replica reports that.
-      log('cannot check the voters: %o', error)
+      log.failure(error, 'cannot check the voters')
     }
   }
 

@@ -3,7 +3,7 @@
  * from that replica's tree instead of its own disk: a *warm start* (docs/internals/handover.md). It
  * has no Views.
  */
-import createDebug from 'debug'
+import { Log } from '../logging/log.js'
 import type { SharedTree } from '../../core/replica/shared-tree.js'
 import { ZNODE_BYTES } from '../../core/tree/size.js'
 import type { Host } from '../host/host.js'
@@ -16,7 +16,7 @@ import type { ParentCalls } from './parent-calls.js'
 import { QueryServer } from './query-server.js'
 import type { ThreadOptions } from './thread-options.js'
 
-const log = createDebug('vivarium:adoption')
+const log = new Log('adoption')
 
 /**
  * The heap that a tree really uses for a znode besides its path. The rest of `ZNODE_BYTES` is
@@ -94,7 +94,7 @@ export class WarmReplica {
       await this.close()
       if (isTaken(error)) throw error
       // If the database itself is at fault, the load from disk reports that.
-      log('slot %d cannot start from this tree: %o', options.hosted?.id, error)
+      log.failure(error, 'slot %d cannot start from this tree', options.hosted?.id)
       return false
     }
   }

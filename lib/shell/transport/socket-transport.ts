@@ -4,7 +4,7 @@
  * the shutdown.
  */
 import type { Socket } from 'node:net'
-import createDebug from 'debug'
+import { Log } from '../logging/log.js'
 import { assert, unreachable } from '../../core/base/assert.js'
 import { FRAME_BYTES_MAX, LINK_QUEUE_BYTES_MAX } from '../../core/base/limits.js'
 import type { Member } from '../../core/protocol/member.js'
@@ -24,7 +24,7 @@ import { TransportError, realPathsIn } from './transport-error.js'
 import type { ProbeResult, Refusal, Transport, TransportEvents } from './transport.js'
 import { isQuestion, probe, readQuestion, type ProbeAttempt } from './probe.js'
 
-const log = createDebug('vivarium:transport')
+const log = new Log('transport')
 
 /**
  * The maximum number of accepted sockets in their handshake. If there is one more, the oldest is
@@ -245,7 +245,7 @@ export class SocketTransport implements Transport {
     this.#listening = listen(this.#address, (socket) => this.#onSocket(socket), group)
     await this.#listening
     if (this.#closing !== undefined) throw closedBeforeStart()
-    log('replica %d listens on %s', this.#ownId, realPathsIn(this.#options.listen))
+    log.debug('replica %d listens on %s', this.#ownId, realPathsIn(this.#options.listen))
     for (const pairing of this.#pairings.values()) pairing.start()
   }
 
@@ -431,7 +431,7 @@ export class SocketTransport implements Transport {
 
   #refused(refusal: Refusal, detail: string): void {
     this.#refusals += 1
-    log('refused (%s): %s', refusal, detail)
+    log.debug('refused (%s): %s', refusal, detail)
     this.#events?.refused(refusal, detail)
   }
 

@@ -26,6 +26,16 @@ test.serial('only an unexpected error leaves a trace, which lacks its message', 
   t.notRegex(lines[0]!, /secret/)
 })
 
+test.serial('a failure is one line, with the message, the code and the place of its error', (t) => {
+  const lines = logged(t, 'vivarium:sample')
+  const error = Object.assign(new Error('disk\n%d'), { code: 'EIO' })
+  new Log('sample').failure(error, 'slot %d cannot be read', 2)
+  t.regex(
+    lines.join(),
+    /^vivarium:sample slot 2 cannot be read: disk\\n%d \(code: EIO\) at .*log\.test.*$/,
+  )
+})
+
 test.serial('a long argument is cut after 1000 characters', (t) => {
   const lines = logged(t, 'vivarium:sample')
   const text = 'a'.repeat(1000)

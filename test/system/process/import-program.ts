@@ -9,7 +9,7 @@ interface Held {
   readonly modules: readonly string[]
 }
 
-// `net` is missing here: `debug` loads it for its knowledge of terminals.
+// `net` is missing here: the library imports it, for example for `isIP`.
 const REVEALING = /^NativeModule (tls|dgram|worker_threads|child_process|cluster)$/
 
 function held(): Held {
