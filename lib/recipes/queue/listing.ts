@@ -2,6 +2,7 @@
 import { decodeValue } from '../../app/api/value-text.js'
 import { dateOf } from '../common/date.js'
 import { inSlices } from '../common/slices.js'
+import type { TimeoutOptions } from '../common/timeouts.js'
 import { LazyList, nextTurn } from './lazy-list.js'
 import type { CompletedItem, ListedItem, QueueCounts, QueueState } from './listed-item.js'
 import { parseNote } from './stored/notes.js'
@@ -9,11 +10,18 @@ import type { Note } from './stored/notes.js'
 import type { Contents, OpenQueue } from './stored/open-queue.js'
 import { isHidden } from './table/job-records.js'
 import type { JobTable } from './table/job-table.js'
-import type { Job } from './table/job.js'
+import type { Job, Segment } from './table/job.js'
 import { labelOf, progressOf } from './working/attempt.js'
 import { isGone, orphansOf } from './working/owners.js'
 
-const PAGE_BYTES_MAX = 16 * 1024 * 1024
+/**
+ * Each page of a listing costs a round trip. The first is short, because many callers want only the
+ * beginning, and each further one is twice as long.
+ */
+const PAGE_SIZE_MIN = 50
+const PAGE_SIZE_MAX = 1000
+/** A client must download a page within the timeout, and its other answers wait behind it. */
+const PAGE_BYTES_MAX = 4 * 1024 * 1024
 
 export type ListedState = QueueState | 'completed'
 export type Listed = ListedItem | CompletedItem
@@ -99,6 +107,38 @@ export async function scan(
   return list
 }
 
+/**
+ * Yields the jobs of a list with their contents, and skips those that have left their state.
+ *
+ * @param open Called for each page, because the queue may close while the caller waits.
+ * @param limits These apply to each page.
+ */
+export async function* fetchPages(
+  open: () => OpenQueue,
+  all: LazyList<Found>,
+  offset: number,
+  limits: TimeoutOptions | undefined,
+): AsyncGenerator<[Found, Listed]> {
+  let size = PAGE_SIZE_MIN
+  for (let at = offset; at < all.length; size = Math.min(2 * size, PAGE_SIZE_MAX)) {
+    let page = withinPage(await all.slice(at, at + size), ({ job }) => job)
+    at += page.length
+    const queue = open()
+    const items = await queue.fetch((table) => {
+      page = page.map((found) => foundAgain(queue, table, found))
+      return fetchListed(queue, page)
+    }, limits)
+    for (const [index, listed] of items.entries()) if (listed) yield [page[index]!, listed]
+  }
+}
+
+/** A job that has been replaced, or has failed, is still listed if it is in the same state. */
+function foundAgain(queue: OpenQueue, table: JobTable, found: Found): Found {
+  const job = table.jobs.get(found.job.number)
+  const again = job?.createdAt === found.job.createdAt && foundOf(queue, job, queue.copy.now())
+  return again && again.state === found.state ? again : found
+}
+
 /** A job gets `undefined` if it is gone, or has changed since it was found. */
 export async function fetchListed(
   queue: OpenQueue,
@@ -173,10 +213,16 @@ function listedOf({ changedAt, ...fields }: Fields, contents: Contents): Listed 
 
 /** Returns the first of these jobs, and at least one, whose contents may be in memory at once. */
 export function withinPage<T>(items: readonly T[], jobOf: (item: T) => Job): T[] {
+  const segments = new Set<Segment>()
   let bytes = 0
   const count = items.findIndex((item, at) => {
     const { value, note } = jobOf(item)
-    bytes += (value?.bytes ?? 0) + (typeof note === 'object' ? note.bytes : 0)
+    for (const slice of [value, note]) {
+      if (typeof slice !== 'object' || segments.has(slice.segment)) continue
+      // A segment is read whole, unless it is split into chunks.
+      if (slice.segment.chunkBytes === 0) segments.add(slice.segment)
+      bytes += slice.segment.chunkBytes === 0 ? slice.segment.bytes : slice.bytes
+    }
     return at > 0 && bytes > PAGE_BYTES_MAX
   })
   return items.slice(0, count < 0 ? undefined : count)

@@ -6,7 +6,7 @@ import { ClientMachine } from '../../../simulation/clients/client-machine.js'
 import { connectFrom, simulated } from '../../client/simulated.js'
 import type { Scene } from '../../client/simulated.js'
 import { reasonOf } from '../support.js'
-import { NONE, holdUp, queueOf, spyOn, work } from './support.js'
+import { HOUR_MS, NONE, holdUp, putMany, queueOf, spyOn, valuesIn, work } from './support.js'
 
 const ITEM_BYTES = 20_000
 
@@ -174,4 +174,29 @@ test('a distant worker starts no job after a pause that has followed its take', 
   await queue.pause()
   await world.advance(5000)
   t.deepEqual([runs, await queue.counts()], [[], { ...NONE, waiting: 1 }])
+})
+
+test('a client lists a long queue in few requests', async (t) => {
+  const { machine, client, other } = await simulated(t, { size: 1 })
+  await putMany(queueOf(other), 5000)
+  const queue = queueOf(client)
+  await queue.counts()
+  let requests = 0
+  machine.onWrite = (direction) => void (requests += Number(direction === 'up'))
+  t.is((await valuesIn(queue, 'waiting')).length, 5000)
+  t.true(requests < 40, `${requests} requests`)
+})
+
+test('a client downloads only a few MiB ahead of the item that it lists', async (t) => {
+  const { machine, client, other } = await simulated(t, { size: 1 })
+  // Each listed job shares its segment with the large value of a delayed one.
+  const [near, large] = [queueOf(other), Buffer.alloc(100_000)]
+  for (let at = 0; at < 150; at++)
+    await Promise.all([near.put(String(at)), near.put(large, { delay: HOUR_MS })])
+  const queue = queueOf(client)
+  await queue.counts()
+  let [bytes, bytesMax] = [0, 0]
+  machine.onWrite = (direction, { length }) => void (bytes += direction === 'down' ? length : 0)
+  for await (const _ of queue.list('waiting')) [bytes, bytesMax] = [0, Math.max(bytes, bytesMax)]
+  t.true(bytesMax > 1_000_000 && bytesMax < 6_000_000, `${bytesMax} bytes`)
 })
