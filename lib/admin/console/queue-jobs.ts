@@ -34,16 +34,15 @@ export async function spellingOf({ jobs }: JobTable, typed: string): Promise<str
  * Like `scan`, for a name as an operator has pasted it. It selects all of its candidates
  * (../shown-text.ts), so that it means the same for a list and for a later action.
  */
-export async function scanByShownName(
+export function scanByShownName(
   queue: OpenQueue,
   table: JobTable,
   state: ListedState,
   shown: string | undefined,
-): Promise<LazyList<Found> | Found[]> {
-  const names = shown === undefined ? [] : candidatesOf(shown)
-  if (names.length <= 1) return scan(queue, table, state, shown)
-  const all = await (await scan(queue, table, state)).slice()
-  return all.filter(({ job }) => names.some((name) => name === job.options?.name))
+): Promise<LazyList<Found>> {
+  if (shown === undefined) return scan(queue, table, state)
+  const names = new Set<string | undefined>(candidatesOf(shown))
+  return scan(queue, table, state, ({ options }) => names.has(options?.name))
 }
 
 /** Visits a long list page by page, and lets the event loop run in between. */

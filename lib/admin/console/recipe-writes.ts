@@ -8,7 +8,7 @@ import type { Session } from '../../app/session/session.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { perPath } from '../../recipes/common/per-path.js'
 import { removeSchedule, requestRun } from '../../recipes/jobs/schedule-state.js'
-import { changeEach } from '../../recipes/queue/bulk-changes.js'
+import { changeEach, removeCommand, retryCommand } from '../../recipes/queue/bulk-changes.js'
 import { changeLetter } from '../../recipes/queue/dead-letter.js'
 import type { Found } from '../../recipes/queue/listing.js'
 import { Queue } from '../../recipes/queue/queue.js'
@@ -85,9 +85,8 @@ export async function writeQueue(session: Session, request: IncomingMessage): Pr
     await forEachError(queue, jobs, (found, error) => isShown(error) && shown.push(found))
     jobs = shown
   }
-  const stored = state === 'delayed' ? 'waiting' : state
-  const commandOf = ({ job: { number }, version }: Found): Command =>
-    action === 'clear' ? ['remove', number, version, stored] : ['retry', number, version]
+  const commandOf = (found: Found): Command =>
+    action === 'clear' ? removeCommand(found, state) : retryCommand(found)
   const progress = new Progress()
   const onProgress = (done: number, total: number): void =>
     void Object.assign(progress, { done, total })

@@ -12,8 +12,11 @@ import { KEY_UNITS_MAX } from '../../core/base/limits.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { OpenQueue } from '../../recipes/queue/stored/open-queue.js'
 import { fetchQueueNames } from '../../recipes/queue/stored/worker-format.js'
+import { changeAll, removeCommand, retryCommand } from '../../recipes/queue/bulk-changes.js'
 import type { BulkOptions } from '../../recipes/queue/bulk-changes.js'
 import type { QueueCounts, QueueState } from '../../recipes/queue/listed-item.js'
+import { fetchPages, scan } from '../../recipes/queue/listing.js'
+import type { JobFilter } from '../../recipes/queue/listing.js'
 import { Queue } from '../../recipes/queue/queue.js'
 import { flagValues } from '../command.js'
 import { usageFailure } from '../failure.js'
@@ -151,12 +154,14 @@ async function cancel(resource: Resource, shown: string): Promise<void> {
 }
 
 async function retry(resource: Resource): Promise<void> {
-  const { name, output, signal } = resource
+  const { name, session, path, output, signal } = resource
+  const isWanted = jobFilterOf(await itemFilterOf(resource))
   const chosen = isFiltered(resource) ? await matchingErrors(resource, 'dead') : undefined
   let all = 0
   const onProgress = (done: number, total: number): void =>
     output.progress('retrying', done, (all = total))
-  const retried = await queueOf(resource).retryAll({ filter: among(chosen), onProgress, signal })
+  const options = { filter: among(chosen), onProgress, signal }
+  const retried = await changeAll(session, path, 'dead', options, retryCommand, isWanted)
   const skipped = (chosen?.size ?? all) - retried
   output.result(
     { name, retried, skipped },
@@ -171,7 +176,8 @@ async function retry(resource: Resource): Promise<void> {
 
 /** Deletes only the items that it has counted, and none with an error that it has not shown. */
 async function clear(resource: Resource, state: Exclude<State, 'running'>): Promise<void> {
-  const { name, output, signal } = resource
+  const { name, session, path, output, signal } = resource
+  const isWanted = jobFilterOf(await itemFilterOf(resource))
   const items = await matchingErrors(resource, state)
   const shown = new ErrorList()
   for (const error of items.values()) if (error !== undefined) shown.add(error)
@@ -183,7 +189,14 @@ async function clear(resource: Resource, state: Exclude<State, 'running'>): Prom
   const filter = (job: Job): boolean =>
     items.has(identityOf(job)) && (job.error === undefined || shown.has(job.error))
   const onProgress = (done: number, total: number): void => output.progress('clearing', done, total)
-  const deleted = await queueOf(resource).clear(state, { filter, onProgress, signal })
+  const deleted = await changeAll(
+    session,
+    path,
+    state,
+    { filter, onProgress, signal },
+    (found) => removeCommand(found, state),
+    isWanted,
+  )
   output.result({ name, deleted, errors }, () => `deleted ${pluralize(deleted, nounOf(state))}\n`)
 }
 
@@ -231,14 +244,27 @@ function storedNameOf({ session, path }: Resource, shown: string): Promise<strin
   return storedTextOf(shown, exists)
 }
 
-async function* itemsOf(resource: Resource, state: State): AsyncGenerator<Job> {
-  const { output, signal } = resource
-  const queue = queueOf(resource)
-  const total =
-    state === 'completed' ? await countCompleted(resource) : (await queue.counts())[state]
+/** Applies `--id` and `--name`, which need no value of a job. */
+function jobFilterOf({ ids, names }: ItemFilter): JobFilter {
+  return (job) => isAmong(job.id, ids) && isAmong(job.options?.name, names)
+}
+
+/** A flag that was not given selects all. */
+function isAmong(text: string | undefined, given: readonly string[]): boolean {
+  return given.length === 0 || given.some((each) => each === text)
+}
+
+async function* itemsOf(
+  resource: Resource,
+  state: State,
+  isWanted?: JobFilter,
+): AsyncGenerator<Job> {
+  const { session, path, output, signal } = resource
+  const open = (): OpenQueue => OpenQueue.of(session, path)
+  const all = await open().fetch((table) => scan(open(), table, state, isWanted), { signal })
   let done = 0
-  for await (const item of queue.list(state, { signal })) {
-    if (done++ % PROGRESS_ITEMS === 0) output.progress('reading', done - 1, Math.max(done, total))
+  for await (const [, item] of fetchPages(open, all, 0, { signal })) {
+    if (done++ % PROGRESS_ITEMS === 0) output.progress('reading', done - 1, all.length)
     yield item
   }
 }
@@ -246,11 +272,12 @@ async function* itemsOf(resource: Resource, state: State): AsyncGenerator<Job> {
 async function* matchingItems(
   resource: Resource,
   state: State,
-  { texts, ids, names }: ItemFilter,
+  itemFilter: ItemFilter,
 ): AsyncGenerator<Job> {
-  for await (const item of itemsOf(resource, state)) {
-    if (ids.length > 0 && !ids.some((id) => id === item.id)) continue
-    if (names.length > 0 && !names.some((name) => name === item.name)) continue
+  const { texts, names } = itemFilter
+  for await (const item of itemsOf(resource, state, jobFilterOf(itemFilter))) {
+    // `replace` may have changed the name since the scan.
+    if (!isAmong(item.name, names)) continue
     if (texts.length === 0 || texts.some((text) => matchesError(item.error ?? '', text))) yield item
   }
 }

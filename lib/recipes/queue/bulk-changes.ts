@@ -6,7 +6,7 @@ import { isUnanswered } from '../common/call-lifecycle.js'
 import type { CallLimits, TimeoutOptions } from '../common/timeouts.js'
 import type { ListedItem } from './listed-item.js'
 import { fetchListed, scan } from './listing.js'
-import type { Found, Listed, ListedState } from './listing.js'
+import type { Found, JobFilter, Listed, ListedState } from './listing.js'
 import { OpenQueue } from './stored/open-queue.js'
 import type { Command } from './table/commands.js'
 import { freeIfOrphan } from './working/owners.js'
@@ -27,6 +27,17 @@ export interface BulkOptions<T = Buffer, Item = ListedItem<T>> extends TimeoutOp
   readonly onProgress?: ((done: number, total: number) => void) | undefined
 }
 
+export function retryCommand({ job, version }: Found): Command {
+  return ['retry', job.number, version]
+}
+
+export function removeCommand(
+  { job, version }: Found,
+  state: Exclude<ListedState, 'running'>,
+): Command {
+  return ['remove', job.number, version, state === 'delayed' ? 'waiting' : state]
+}
+
 /** Resolves with the number of jobs on which their command has had an effect. */
 export async function changeAll(
   session: Coordinator,
@@ -34,9 +45,10 @@ export async function changeAll(
   state: ListedState,
   options: BulkOptions<Buffer, Listed> & CallLimits,
   commandOf: (found: Found) => Command,
+  isWanted?: JobFilter,
 ): Promise<number> {
   const queue = OpenQueue.of(session, path)
-  const all = await queue.fetch((table) => scan(queue, table, state), options)
+  const all = await queue.fetch((table) => scan(queue, table, state, isWanted), options)
   return changeEach(queue, await all.slice(), options, commandOf)
 }
 

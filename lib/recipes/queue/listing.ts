@@ -89,18 +89,21 @@ export function foundOf({ log }: OpenQueue, job: Job, now: number): Found | unde
   return state && { job, version: job.version, state, time, turn: job.turn }
 }
 
+/** Selects jobs by what the table has, so that the contents of the others need not be read. */
+export type JobFilter = (job: Job) => boolean
+
 /** Delayed and ended jobs are ordered by their time, and others by their place. */
 export async function scan(
   queue: OpenQueue,
   table: JobTable,
   state: ListedState,
-  name?: string,
+  isWanted?: JobFilter,
 ): Promise<LazyList<Found>> {
   const now = queue.copy.now()
   const all = state === 'waiting' || state === 'delayed' ? table.jobs.values() : table[state]
   const list = new LazyList(queue.session, ORDERS[state])
   await inSlices(queue.session, Array.from(all), (job) => {
-    if (name !== undefined && name !== job.options?.name) return
+    if (isWanted?.(job) === false) return
     const found = table.has(job) ? foundOf(queue, job, now) : undefined
     if (found?.state === state) list.add(found)
   })

@@ -13,6 +13,8 @@ import { printList } from '../../../lib/cli/resources/records.js'
 import { SCHEDULE } from '../../../lib/cli/resources/schedule.js'
 import { STORE } from '../../../lib/cli/resources/store.js'
 import { Queue, RateLimiter, Store, schedule } from '../../../lib/recipes/index.js'
+import { simulated } from '../client/simulated.js'
+import { spyOn } from '../recipes/queue/support.js'
 import { world } from '../testing/support.js'
 import { RecordedOutput, printedBy } from './recorded-output.js'
 
@@ -133,6 +135,31 @@ test('retry and clear change only the jobs of --name, and none if a name fits no
   t.is((await run('clear', 'dead', false, { name: ['b'] })).at(-1), 'deleted 1 dead letter')
   t.like(await queue.deadLetters(), [{ name: 'c' }, { name: undefined }])
 })
+
+for (const [verb, state] of [
+  ['list', 'dead'],
+  ['retry', ''],
+  ['clear', 'dead'],
+] as const)
+  for (const flag of ['id', 'name'])
+    test(`queue ${verb} --${flag} downloads no value of another job`, async (t) => {
+      const simulation = await simulated(t, { size: 1 })
+      const queue = new Queue(simulation.other, '/jobs')
+      for (const id of ['other', 'chosen']) {
+        await queue.put(`the value of ${id}`, { id, name: id })
+        await (await queue.takeLocked()).bury(new Error('no'))
+      }
+      const hasSeen = spyOn(simulation, 'the value of other')
+      const { signal } = new AbortController()
+      const flags = { yes: true, [flag]: ['chosen'] }
+      const resource = { name: 'x', path: '/jobs', session: simulation.client, signal, flags }
+      const lines = await printedBy(
+        (output) => QUEUE.actions[verb]!.run({ ...resource, output }, state, undefined),
+        true,
+      )
+      t.regex(lines.join(), /"id":"chosen"|"retried":1|"deleted":1/)
+      t.false(hasSeen())
+    })
 
 test('clear --name keeps a job that gets another name after it was counted', async (t) => {
   const { session, path, resource } = await scene(t, QUEUE)

@@ -305,7 +305,7 @@ export const QUEUE_CALLS: readonly Bug[] = [
   bug(
     'list-ignores-name',
     'a list has the jobs of other names',
-    ['listing', 'name !== job.options?.name', 'false'],
+    ['queue', 'name === job.options?.name', 'true'],
     seedOf('queue', 6),
   ),
   bug(
