@@ -22,6 +22,7 @@ import type { Mirror } from '../../app/session/state/mirror.js'
 import { contendersOf } from '../common/contenders.js'
 import { quiet, rejectCall, checkRecipeArgs } from '../common/call-lifecycle.js'
 import { mirrored, childrenOf } from '../common/reads.js'
+import { keepUntilRelease } from '../common/ownership.js'
 import type { LockHandle } from '../common/ownership.js'
 import { requestInOrder, trackWithdrawal, tryInOrder, whenSent } from './locks-order.js'
 import { isReader, ReadWriteLock, READ_WRITE_RULE } from './read-write-lock.js'
@@ -162,7 +163,8 @@ export class Locks<S extends Coordinator = DefaultSession> {
    *   an id: `user/${id}`.
    * @returns The result of `run`, after the release.
    * @throws `lock.lost.reason` as soon as the lock is lost. `run` continues, so pass `lock.lost` to
-   *   whatever it waits for. The lock is released at the loss, whatever its cause.
+   *   whatever it waits for. After a step of the clock, the next request waits for `run`, as
+   *   {@link Lockable.with} describes.
    * @throws TypeError (`BAD_ARGUMENTS`) if the name is too long, or DOMException
    *   `NotSupportedError` if it begins with `-`.
    */
@@ -310,6 +312,7 @@ async function runWith(
 ): Promise<void> {
   if (handle === undefined) return answer.resolve(await run(null))
   const { token, lost, session } = handle
+  keepUntilRelease(handle)
   onAbort(lost, () => {
     if (codeOf(lost.reason) === 'SESSION_CLOSED') answer.rejectQuietly(lost.reason)
     else answer.reject(lost.reason)
@@ -331,7 +334,7 @@ async function runWith(
   if (!handle.held) {
     if (log.isEnabled && outcome.status === 'rejected')
       log.debug('the function of the lost lock %s has thrown %s', name, errorName(outcome.reason))
-    return
+    return void handle.release().catch(ignoring('release a lock'))
   }
   const [release] = await Promise.allSettled([handle.release()])
   if (outcome.status === 'rejected') {

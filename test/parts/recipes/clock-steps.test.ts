@@ -23,6 +23,7 @@ const NAMES = [
   'shard 1',
   'simple lock',
   'singleton',
+  'web lock',
   'write lock',
 ]
 
@@ -166,21 +167,22 @@ for (const kind of ['replica', 'client'] as const) {
       t.truthy(await new Lock(rival, '/lock').tryAcquire())
     })
 
-  test(`on a ${kind}, a step releases a lock of Locks, so a retry gets it again`, async (t) => {
+  test(`on a ${kind}, a step rejects a request of Locks at once, and a retry waits for its function`, async (t) => {
     const { world, holder } = await rivals(t, kind)
-    const granted: { readonly held: boolean }[] = []
-    const request = (): Promise<unknown> =>
-      new Locks(holder, '/web').request('leader', (lock) => new Promise(() => granted.push(lock)))
-    request()
-      .catch(request)
-      .catch(() => undefined)
+    const ends: (() => void)[] = []
+    const request = (): Promise<void> =>
+      new Locks(holder, '/web').request('leader', () => new Promise<void>((end) => ends.push(end)))
+    const first = t.throwsAsync(request(), { code: 'CONNECTION_LOSS' })
     await world.advance(100)
     stepClock(holder, HOUR_MS)
     await world.advance(TIMEOUT_MS)
-    t.deepEqual(
-      granted.map(({ held }) => held),
-      [false, true],
-    )
+    await first
+    request().catch(() => undefined)
+    await world.advance(TIMEOUT_MS)
+    t.is(ends.length, 1)
+    ends[0]!()
+    await world.advance(100)
+    t.is(ends.length, 2)
   })
 
   test(`on a ${kind}, 'with' settles if its lock is lost between the grant and the call`, async (t) => {

@@ -7,6 +7,7 @@ import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
 import { leaseMarginMs } from '../../../../lib/core/base/time-budget.js'
 import {
   Lock,
+  Locks,
   Queue,
   ReadWriteLock,
   Semaphore,
@@ -39,6 +40,8 @@ export const USES: readonly Use[] = [
     new SimpleLock(session, '/simple/lock').with((lock) => work('simple lock', lock), { signal }),
   (session, work, signal) =>
     new ReadWriteLock(session, '/both').write.with((lock) => work('write lock', lock), { signal }),
+  (session, work, signal) =>
+    new Locks(session, '/web').request('a', { signal }, (lock) => work('web lock', lock)),
   (session, work, signal) =>
     new Semaphore(session, '/semaphore', PERMITS).with(
       (permit) => work('semaphore', permit, PERMITS),
