@@ -62,8 +62,8 @@ export interface RestartOptions extends ScaleOptions {
 /**
  * The worker processes that {@link startWorkers} supervises. A worker that exits unexpectedly,
  * hangs, or whose replica has failed, is restarted. Three such exits in a row cause a warning, and
- * so does an event loop that is blocked for ten seconds. If this process dies, the workers exit
- * too.
+ * so does an event loop that is blocked for ten seconds. If this process dies, the workers shut
+ * down as on SIGTERM.
  */
 export class Workers {
   readonly #supervisor: Supervisor

@@ -5,12 +5,6 @@
 import type { Worker } from 'node:cluster'
 import { codeOf } from '../../core/base/kind.js'
 import { warnOnce } from '../api/warning.js'
-import { setImmediate, setTimeout } from '../../shell/time/real-time.js'
-
-/**
- * A terminal and systemd signal all processes, but a worker may notice its primary's exit first.
- */
-const OWN_SIGNAL_MS = 100
 
 const isClosed = (error: unknown): boolean => codeOf(error) === 'SESSION_CLOSED'
 
@@ -69,13 +63,12 @@ export function outlivePrimary(worker: Worker): void {
   })
 }
 
-/** Defers the exit of a worker that has lost its primary, in case its own signal is on the way. */
-export function awaitOwnSignal(worker: Worker, exitUnlessSignalled: () => void): void {
+/** Calls `stop` in place of Node's exit, if the primary dies before this worker has begun to stop. */
+export function onLostPrimary(worker: Worker, stop: () => void): void {
   worker.once('disconnect', () => {
     if (worker.exitedAfterDisconnect) return
-    worker.exitedAfterDisconnect = true
-    // If the thread was blocked, Node delivers a pending signal before it runs an immediate.
-    setTimeout(() => setImmediate(exitUnlessSignalled), OWN_SIGNAL_MS)
+    outlivePrimary(worker)
+    stop()
   })
 }
 

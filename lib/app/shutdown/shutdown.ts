@@ -17,8 +17,8 @@ import { openSessions } from '../session/open-sessions.js'
 import { finishWork, settlesWithin } from './phases.js'
 import type { Servers } from './phases.js'
 import {
-  awaitOwnSignal,
   hideClosedSessions,
+  onLostPrimary,
   outlivePrimary,
   ownWorker,
   tolerateBrokenOutput,
@@ -108,10 +108,7 @@ export class Shutdown {
         process.exit(SIGINT_EXIT_CODE)
       this.start()
     })
-    if (this.#worker === undefined) return
-    awaitOwnSignal(this.#worker, () => {
-      if (this.#startedAt === undefined) process.exit(0)
-    })
+    if (this.#worker) onLostPrimary(this.#worker, () => this.start())
   }
 
   /**

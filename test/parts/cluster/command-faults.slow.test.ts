@@ -2,9 +2,9 @@
  * What the commands say about long jobs, broken releases and sick workers. The simulation has the
  * rules, and these tests show that real processes follow them.
  */
-import { writeFileSync } from 'node:fs'
+import { readdirSync, writeFileSync } from 'node:fs'
 import test from 'ava'
-import { Child, eventually, freePorts, pause } from '../../support.js'
+import { Child, eventually, freePorts, pause, temporaryDirectory } from '../../support.js'
 import { COMMAND } from '../cli/support.js'
 import { HANG_MS, service, site } from './site.js'
 import { isRunning, request } from './support.js'
@@ -46,6 +46,42 @@ for (const [name, code] of SHUTDOWNS) {
     t.deepEqual(primary.lines.slice(2), ['the job is done'])
   })
 }
+
+for (const [name, code] of SHUTDOWNS) {
+  test.serial(`with ${name}, a killed primary costs no request and no last backup`, async (t) => {
+    const { data, port, env, release, start, releaseJob } = await site(t)
+    const archive = temporaryDirectory(t)
+    const slow = `server.removeAllListeners('request').on('request', async ({ url }, response) => {
+      if (url !== '/slow') return response.end(String(process.pid))
+      console.log('asked')
+      while (!existsSync(process.env.RELEASE_JOB)) await delay(20)
+      console.log('this line has no reader')
+      response.end('done')
+    })
+    ${code.replace('1000', `${HANG_MS}`).replace('server.close()', 'await new Promise((end) => server.close(end))')}`
+    env['VIVARIUM_ARCHIVE'] = archive
+    release('a', withShutdown(slow))
+    const primary = await start('--dir', data)
+    const pid = Number(await request(port))
+    const answer = request(port, '/slow').catch(String)
+    await primary.said('asked')
+    await primary.kill()
+    await pause(500)
+    releaseJob()
+    t.is(await answer, 'done')
+    await eventually('the end', () => !isRunning(pid), HANG_MS)
+    t.regex(readdirSync(archive).join(), /ended-1-of-1/)
+  })
+}
+
+test.serial('a worker that ignores SIGTERM does not outlive its primary for long', async (t) => {
+  const { data, port, release, start } = await site(t)
+  release('a', withShutdown("process.on('SIGTERM', () => {})"))
+  const primary = await start('--dir', data, '--stop-timeout', '1s')
+  const pid = Number(await request(port, '/pid'))
+  await primary.kill()
+  await t.notThrowsAsync(eventually('the end', () => !isRunning(pid)))
+})
 
 test.serial(
   'a drain covers a job that a request starts late, and ends with the primary',

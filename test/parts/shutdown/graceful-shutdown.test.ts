@@ -277,7 +277,7 @@ test.serial('the exit waits up to half a second for queued output', async (t) =>
 })
 
 test.serial(
-  'a worker exits soon after its primary, unless it shuts down or meant to leave',
+  'a worker shuts down when it loses its primary, unless it meant to leave',
   async (t) => {
     for (const situation of ['orphan', 'signalled', 'intended', 'no child']) {
       const worker = emitterAs<Worker>({ exitedAfterDisconnect: situation === 'intended' })
@@ -286,13 +286,13 @@ test.serial(
         getBuiltinModule,
         ...(situation === 'no child' && { send: undefined }),
       })
-      const start = gracefulShutdown(sessionWith(), { delay: 5000 })
+      const start = gracefulShutdown(sessionWith(), { delay: 500 })
       worker.emit('disconnect')
       t.is(worker.exitedAfterDisconnect, situation !== 'no child')
       if (situation === 'signalled') start()
       t.is(
         await fake.msUntil(() => fake.exits.length, 1000),
-        situation === 'orphan' ? 100 : Infinity,
+        ['orphan', 'signalled'].includes(situation) ? 500 : Infinity,
       )
       if (situation !== 'signalled') continue
       t.true(worker.exitedAfterDisconnect)

@@ -297,11 +297,12 @@ const ORDERS = {
 }
 
 for (const [order, code] of Object.entries(ORDERS)) {
-  const outcome = order === 'without' ? 'exits' : 'finishes its job'
-  test.serial(`a cluster worker ${outcome} if its primary exits ${order} its signal`, async (t) => {
-    const { child } = await start(
-      t,
-      `const { worker, fork } = (await import('node:cluster')).default
+  test.serial(
+    `a cluster worker finishes its job if its primary exits ${order} its signal`,
+    async (t) => {
+      const { child } = await start(
+        t,
+        `const { worker, fork } = (await import('node:cluster')).default
       if (worker) {
         const signal = () => process.kill(process.pid, 'SIGINT')
         process.on('exit', (code) => log('exit', code))
@@ -312,14 +313,37 @@ for (const [order, code] of Object.entries(ORDERS)) {
         await shared.close()
         fork().on('message', () => process.exit())
       }`,
-    )
-    await eventually('the worker exits', () => child.lines.some((line) => line.startsWith('exit')))
-    t.deepEqual(
-      child.lines.filter((line) => line !== 'ready'),
-      order === 'without' ? ['exit 0'] : ['job', 'cleanup', 'exit 0'],
-    )
-  })
+      )
+      await eventually('the worker exits', () =>
+        child.lines.some((line) => line.startsWith('exit')),
+      )
+      t.deepEqual(
+        child.lines.filter((line) => line !== 'ready'),
+        ['job', 'cleanup', 'exit 0'],
+      )
+    },
+  )
 }
+
+test.serial('a failed replica shuts the process down with code 1, despite onError', async (t) => {
+  const { child, port } = await start(
+    t,
+    `const threads = []
+    process.on('worker', (thread) => threads.push(thread))
+    const failing = await open({ dir: './failing', onError: () => {} })
+    const server = await listen(createServer(async (request, response) => {
+      await Promise.all(threads.map((thread) => thread.terminate()))
+      await draining()
+      response.end('answered')
+    }))
+    gracefulShutdown(failing, { server, timeout: 60_000, cleanup: () => log('cleanup') })`,
+  )
+  const answer = text(send(t, port))
+  const { code, stderr } = await child.end()
+  t.deepEqual([code, child.lines], [1, ['ready', 'cleanup']])
+  t.regex(await answer, /answered/)
+  t.is(stderr.match(/this process ends with code 1: .*the thread of the replica/g)?.length, 1)
+})
 
 const FAILURES: Record<string, [code: string, warning: RegExp]> = {
   'each warning causes another error': [
