@@ -63,11 +63,11 @@ export function outlivePrimary(worker: Worker): void {
   })
 }
 
-/** Calls `stop` in place of Node's exit, if the primary dies before this worker has begun to stop. */
+/** Calls `stop` in place of Node's exit, if the primary dies before the worker begins to stop. */
 export function onLostPrimary(worker: Worker, stop: () => void): void {
   worker.once('disconnect', () => {
     if (worker.exitedAfterDisconnect) return
-    outlivePrimary(worker)
+    worker.exitedAfterDisconnect = true
     stop()
   })
 }

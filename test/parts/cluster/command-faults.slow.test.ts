@@ -51,6 +51,9 @@ for (const [name, code] of SHUTDOWNS) {
   test.serial(`with ${name}, a killed primary costs no request and no last backup`, async (t) => {
     const { data, port, env, release, start, releaseJob } = await site(t)
     const archive = temporaryDirectory(t)
+    const patient = code
+      .replace('1000', `${HANG_MS}`)
+      .replace('server.close()', 'await new Promise((end) => server.close(end))')
     const slow = `server.removeAllListeners('request').on('request', async ({ url }, response) => {
       if (url !== '/slow') return response.end(String(process.pid))
       console.log('asked')
@@ -58,7 +61,7 @@ for (const [name, code] of SHUTDOWNS) {
       console.log('this line has no reader')
       response.end('done')
     })
-    ${code.replace('1000', `${HANG_MS}`).replace('server.close()', 'await new Promise((end) => server.close(end))')}`
+    ${patient}`
     env['VIVARIUM_ARCHIVE'] = archive
     release('a', withShutdown(slow))
     const primary = await start('--dir', data)
