@@ -1,5 +1,6 @@
 /** Finds the decorated classes among the providers and controllers of an application. */
 import type { Foreign } from '../adapters/peer.js'
+import { badArguments } from '../app/api/arguments.js'
 import { inheritedMarks } from './marks.js'
 import type { MethodKey } from './marks.js'
 
@@ -20,6 +21,7 @@ export interface NestModule {
   readonly metatype: unknown
   readonly providers: ReadonlyMap<unknown, Wrapper>
   readonly controllers: ReadonlyMap<unknown, Wrapper>
+  readonly imports: ReadonlySet<NestModule>
   distance: number
 }
 
@@ -49,6 +51,34 @@ export function* decoratedIn(nest: Foreign, modules: Iterable<NestModule>): Gene
         yield { prototype, marks, call: (key, first, scope) => instance[key](first, scope) }
       }
     }
+  }
+}
+
+/**
+ * Makes `LazyModuleLoader.load` reject if the module, or one that it imports, has a decorated class
+ * that was not started. Nest calls no hook for such a module, and emits no event.
+ */
+export function refuseLateClasses(
+  nest: Foreign,
+  loader: Foreign,
+  modules: ReadonlyMap<string, NestModule>,
+  started: readonly Decorated[],
+): void {
+  const load = loader.load.bind(loader)
+  loader.load = async (...args: unknown[]): Promise<unknown> => {
+    const moduleRef: unknown = await load(...args)
+    const loaded = new Set(
+      [...modules.values()].filter(
+        (each) => each.providers.get(nest.ModuleRef)?.instance === moduleRef,
+      ),
+    )
+    for (const { imports } of loaded) for (const each of imports) loaded.add(each)
+    for (const { prototype } of decoratedIn(nest, loaded))
+      if (!started.some((each) => each.prototype === prototype))
+        throw badArguments(
+          `${prototype.constructor.name} has @Process or @Cron methods, which cannot run in a lazily loaded module: import its module when the application starts`,
+        )
+    return moduleRef
   }
 }
 

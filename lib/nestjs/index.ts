@@ -18,7 +18,7 @@ import { open } from '../open/open.js'
 import type { OpenOptions } from '../open/open-options.js'
 import type { Shared } from '../open/shared.js'
 import { getQueueToken } from './decorators.js'
-import { decoratedIn } from './discovery.js'
+import { decoratedIn, refuseLateClasses } from './discovery.js'
 import type { NestModule } from './discovery.js'
 import { Lifecycle } from './lifecycle.js'
 import { injectedQueues } from './marks.js'
@@ -157,7 +157,13 @@ export class VivariumModule {
         { provide: VIVARIUM, inject: [OPTIONS], useFactory: openWith },
         {
           provide: Lifecycle,
-          inject: [VIVARIUM, OPTIONS, nest.HttpAdapterHost, nest.ModulesContainer],
+          inject: [
+            VIVARIUM,
+            OPTIONS,
+            nest.HttpAdapterHost,
+            nest.ModulesContainer,
+            nest.LazyModuleLoader,
+          ],
           useFactory: lifecycleOf.bind(undefined, nest),
         },
       ]
@@ -200,6 +206,7 @@ function lifecycleOf(
   options: VivariumModuleOptions | undefined,
   host: Foreign,
   modules: Map<string, NestModule>,
+  loader: Foreign,
 ): Lifecycle {
   // Nest destroys modules in the order of their distance from the root, and global modules last. It
   // has no option for that order, and jobs must finish before any other module closes what they
@@ -219,5 +226,6 @@ function lifecycleOf(
         `the decorators of ${classes[0].prototype.constructor.name} need one VivariumModule, but the application has ${own.length}`,
       )
     startAll(shared, classes)
+    refuseLateClasses(nest, loader, modules, classes)
   })
 }

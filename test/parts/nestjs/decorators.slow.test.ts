@@ -1,9 +1,9 @@
 /** The decorators for queues and schedules, in real applications and testing modules of NestJS. */
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
-import { Inject, Injectable, Scope } from '@nestjs/common'
+import { Inject, Injectable, Module, Scope } from '@nestjs/common'
 import type { ModuleMetadata, Provider, Type } from '@nestjs/common'
-import { REQUEST } from '@nestjs/core'
+import { LazyModuleLoader, NestFactory, REQUEST } from '@nestjs/core'
 import { Test } from '@nestjs/testing'
 import type { Foreign } from '../../../lib/adapters/peer.js'
 import type { Shared } from '../../../lib/index.js'
@@ -317,3 +317,32 @@ test("the arguments of Bull's decorators and a static method are refused", (t) =
     message: /^Jobs.a: .* static/,
   })
 })
+
+test.serial(
+  'a lazily loaded module is refused if its decorated methods would not run',
+  async (t) => {
+    const moduleOf = (metadata: ModuleMetadata) => decorate(class {}, [Module(metadata)])
+    const job = (name: string) => ({ run: [Cron(EACH_SECOND, { name })] })
+    class Early {
+      run(): void {}
+    }
+    class Late {
+      run(): void {}
+    }
+    const early = moduleOf({ providers: [decorate(Early, [], job('early'))] })
+    const late = moduleOf({ imports: [moduleOf({ providers: [decorate(Late, [], job('late'))] })] })
+    const root = moduleOf({
+      imports: [VivariumModule.forRoot({ dir: temporaryDirectory(t) }), early],
+    })
+    const app = await NestFactory.createApplicationContext(root, {
+      logger: false,
+      abortOnError: false,
+    })
+    t.teardown(() => app.close())
+    const load = (type: Type) => app.get(LazyModuleLoader).load(() => type, { logger: false })
+    const refusal = { code: 'BAD_ARGUMENTS', message: /^Late .*lazily/ }
+    await t.throwsAsync(load(late), refusal)
+    await t.throwsAsync(load(late), refusal)
+    t.truthy(await load(moduleOf({ imports: [early] })))
+  },
+)
