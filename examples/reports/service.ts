@@ -28,10 +28,6 @@ const HTTP_STATUS: Record<string, number> = {
 }
 
 const shared = await open()
-// A failed replica does not recover. So the process exits, and its supervisor starts a new one.
-shared.zk.on('state', (state, error) => {
-  if (state === 'failed') throw error
-})
 
 const reports = shared.queue<{ customer: string }>('reports').withResults<string>()
 

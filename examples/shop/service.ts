@@ -37,10 +37,6 @@ const { PORT: port = '8080', COOKIE_SECRET: secret } = process.env
 if (secret === undefined) throw new Error('all workers need the same COOKIE_SECRET')
 
 const shared = await open()
-// A failed replica does not recover. So the process exits, and its supervisor starts a new one.
-shared.zk.on('state', (state, error) => {
-  if (state === 'failed') throw error
-})
 
 const logins = session({
   store: new SessionStore(shared, 'logins'),

@@ -17,10 +17,6 @@ process.on('unhandledRejection', (error) => {
 })
 
 const zk = await join({ dir, resume: true })
-// A failed replica does not recover. So the process exits, and its supervisor starts a new one.
-zk.on('state', (state, error) => {
-  if (state === 'failed') throw error
-})
 await zk.create('/visits').catch((error: unknown) => {
   if (!(error instanceof ZooKeeperError && error.code === 'NODE_EXISTS')) throw error
 })

@@ -94,8 +94,8 @@ export interface OpenOptions
    * or the end of the session has ended it. `context` has the `kind` and the `name` of the source.
    * The kind `session` reports an outage that has lasted for `timeout`, or a failed replica.
    *
-   * After `REPLICA_FAILED` all calls reject until the process restarts. So exit in that case,
-   * unless a liveness probe restarts it.
+   * After `REPLICA_FAILED` all calls reject until the process restarts. `gracefulShutdown` ends the
+   * process then. Without it, exit in `onError`.
    *
    * @default A function that emits a process warning of the type `VivariumWarning`.
    */

@@ -133,6 +133,13 @@ export class Shutdown {
     registration.session = session
     if (this.#startedAt !== undefined) session.jobs.all.announceShutdown()
     if (!this.#isAccepting) session.jobs.all.drain(NEVER)
+    // A failed session never recovers, and a server would keep the useless process alive.
+    session.on('state', (state) => {
+      if (state !== 'failed' || this.#startedAt !== undefined) return
+      this.#hasFailed = true
+      warn(`this process ends with code 1: ${explain(session.endReason)}`)
+      this.start()
+    })
   }
 
   start(): void {
