@@ -17,14 +17,14 @@ const log = new Log('session')
  * The space that a write may use if it does not fit otherwise:
  *
  * - `temporary`: the reserve of a full state.
- * - `lasting`: only the part of that reserve for znodes that stay (`REPLACING_RESERVE_BYTES`). So
+ * - `persistent`: only the part of that reserve for persistent znodes (`REPLACING_RESERVE_BYTES`). So
  *   the write never takes the space of locks.
  * - `quota`: the reserve of a full state, and that of a hard quota
  *   (core/protocol/quota-reserve.ts). Both are larger for a queue's log
  *   (core/tree/leader/queue-space.ts). This is only for writes without which a queue cannot drain,
  *   and which add only temporary data.
  */
-type Reserve = 'temporary' | 'lasting' | 'quota'
+type Reserve = 'temporary' | 'persistent' | 'quota'
 
 /**
  * Returns operations that create a znode in `parent` and delete it. They leave nothing behind, but
@@ -33,7 +33,7 @@ type Reserve = 'temporary' | 'lasting' | 'quota'
 export function reserveOps(reserve: Reserve, parent: string): Op[] {
   const path = joinPath(parent, reserve === 'quota' ? QUOTA_RESERVE_NAME : 'vivarium-reserve')
   const ops = [op.create(path, '', { ephemeral: true }), op.delete(path)]
-  return reserve === 'lasting' ? [...ops, op.create(path, ''), op.delete(path)] : ops
+  return reserve === 'persistent' ? [...ops, op.create(path, ''), op.delete(path)] : ops
 }
 
 /** Sends a multi. After `QUOTA_EXCEEDED`, retries it with the `reserveOps` as `reserving`. */

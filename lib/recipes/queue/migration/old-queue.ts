@@ -107,9 +107,9 @@ export class OldQueue {
   async readPause(): Promise<Pick<Adoption, 'pausedUntil'> & Pick<OldJob, 'paths'>> {
     const paths = [PAUSED, PAUSED_FOR].map((name) => this.#pathOf('locks', name))
     const found = await Promise.all(paths.map((path) => this.#source.read(path)))
-    const [lasting, timed] = found
+    const [untimed, timed] = found
     const end = timed && timed.stat.mtime + (Number(String(timed.data)) || 0)
-    return { pausedUntil: lasting ? null : end, paths: paths.filter((_, at) => found[at]) }
+    return { pausedUntil: untimed ? null : end, paths: paths.filter((_, at) => found[at]) }
   }
 
   #list(folders: readonly Folder[]): ReturnType<ZnodeSource['list']> {

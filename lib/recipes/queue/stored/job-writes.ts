@@ -313,7 +313,7 @@ export class JobWrites extends LogWrites<JobWrite, Result> {
       const acl = log.source.childAcl()
       ops.push(op.create(segmentPath(log, batchId), segmentOf(calls, segmentBytes), { acl }))
     }
-    if (isShortened && segmentBytes > 0) ops.push(...reserveOps('lasting', log.path))
+    if (isShortened && segmentBytes > 0) ops.push(...reserveOps('persistent', log.path))
     else if (isShortened || reserves) ops.push(...useReserve(log))
     return {
       commands: calls.length > 0 ? [header, ...commands] : [],
