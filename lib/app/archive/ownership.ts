@@ -83,6 +83,8 @@ export class Ownership {
    * The generation that belonged to this ensemble at the last successful check; 0 before the first.
    */
   #generation = 0
+  /** The generation of this process's last claim, even if a shutdown has hidden its outcome. */
+  #claimed = 0
   #updating: Promise<unknown> = Promise.resolve()
   /** The changes of `#record` that wait because the file could not be read, oldest first. */
   readonly #deferred: (readonly [clusterId: string, change: Change])[] = []
@@ -163,8 +165,11 @@ export class Ownership {
         if (isForeign || hasRival || owner.isOlder === true) after = backup.name
       }
       const epoch = Math.max(epochOf(own.zxid), listing.lastEpoch, claim?.epoch ?? 0)
-      if (!(await createClaim(files, generation + 1, { service, clusterId, epoch, after })))
+      this.#claimed = generation + 1
+      if (!(await createClaim(files, generation + 1, { service, clusterId, epoch, after }))) {
+        this.#claimed = 0
         continue
+      }
       await this.#recordOwned(clusterId, generation + 1, leadership)
       if (hasShrunk) env.warn(SHRUNK)
       if (backup === undefined && listing.names.includes(FIRST_BACKUP)) env.warn(UNUSED_FIRST)
@@ -177,7 +182,7 @@ export class Ownership {
    * this cluster id.
    */
   #isBehind({ files }: Listing, generation: number, known: ArchivingState): boolean {
-    if (generation > (known.generation ?? Infinity)) return true
+    if (generation > (known.generation ?? Infinity) && generation !== this.#claimed) return true
     const leadership = this.#leadership
     if (leadership === undefined) return false
     // Another process of this directory may have made the first comparison with the archive, and

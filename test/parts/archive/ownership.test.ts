@@ -322,3 +322,20 @@ test('a leadership is recorded later if the file about the archive cannot be rea
   }
   t.deepEqual(written, [{ clusterId: CLUSTER, unchecked: { leader: 1, base: makeZxid(1, 0) } }])
 })
+
+test('a shutdown that interrupts a claim does not take its directory for an older copy', async (t) => {
+  const site = new Site()
+  const machine = await new Machine(site).run(true, 'first')
+  const claim = site.stored.get('00000001.claim')!
+  site.stored.set('00000001.claim', claim.replace('"format":2', '"format":1'))
+  const { files } = site
+  const create = files.create.bind(files)
+  files.create = async (name, text) => {
+    const isCreated = await create(name, text)
+    return name === '00000002.claim' ? Promise.reject(new Error('aborted')) : isCreated
+  }
+  await machine.run(true, 'second')
+  t.notRegex(machine.warnings.join(), /older copy/)
+  t.deepEqual(new Listing([...site.stored.keys()]).kept, [])
+  t.true(site.newest.includes('second'))
+})
