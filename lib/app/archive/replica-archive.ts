@@ -312,7 +312,8 @@ export class ReplicaArchive {
 
   /** Resolves with false if another process still runs or has started, and so will save later. */
   async #saveIfLast(env: TransferEnv, file: string, voters: readonly number[]): Promise<boolean> {
-    if (hasArchivingProcess(this.#dir.path)) return false
+    const others = readdirSync(this.#dir.path).filter((name) => WILL_SAVE.test(name))
+    if (others.some((name) => isLocked(join(this.#dir.path, name)))) return false
     log.debug('begins the last save')
     try {
       await this.#saveFiles(env, file, voters)
@@ -396,11 +397,6 @@ export class ReplicaArchive {
     const fingerprints = this.#fingerprints
     return { files, service: this.#service ?? '', fingerprints, clock: systemClock, warn }
   }
-}
-
-/** True if a process with an archive runs in the directory, and has not begun its last save. */
-export function hasArchivingProcess(dir: string): boolean {
-  return readdirSync(dir).some((name) => WILL_SAVE.test(name) && isLocked(join(dir, name)))
 }
 
 function manualEpochOf(file: string, time: number): Epoch {
