@@ -71,11 +71,13 @@ async function exitAfterOutput(code: typeof process.exitCode): Promise<void> {
   process.exit(code)
 }
 
-/** Another listener of the signal, such as that of Next.js, may exit in the middle of the shutdown. */
+/** Another listener of the signal, such as that of Next.js, may exit during the shutdown. */
 function onExitBeforeSave(code: number): void {
+  // A primary reports this itself, and knows whether another worker will save.
+  if (supervision() !== undefined && process.connected) return
   if (code === 0) process.exitCode = 1
   warnAtExit(
-    'the process has exited before its last save to the archive, so keep its data directory. Remove other listeners that exit on the signal; for Next.js, set NEXT_MANUAL_SIG_HANDLE=true',
+    'the process has exited before its last save to the archive, so keep its data directory. If another listener exits on the signal, remove it; for Next.js, set NEXT_MANUAL_SIG_HANDLE=true',
   )
 }
 
@@ -95,11 +97,12 @@ export class Shutdown {
   }
 
   private constructor() {
-    process.on('SIGTERM', () => {
+    // These listeners come first, so that the shutdown notices if another one exits.
+    process.prependListener('SIGTERM', () => {
       log.debug('process %d has received SIGTERM', process.pid)
       this.start()
     })
-    process.on('SIGINT', () => {
+    process.prependListener('SIGINT', () => {
       log.debug('process %d has received SIGINT', process.pid)
       // A reload may have stopped this worker, and then this is the user's first signal.
       const firstAt = supervision() === undefined ? this.#startedAt : this.#interruptedAt
@@ -134,12 +137,14 @@ export class Shutdown {
     if (this.#startedAt !== undefined) session.jobs.all.announceShutdown()
     if (!this.#isAccepting) session.jobs.all.drain(NEVER)
     // A failed session never recovers, and a server would keep the useless process alive.
-    session.on('state', (state) => {
-      if (state !== 'failed' || this.#startedAt !== undefined) return
+    const stopIfFailed = (): void => {
+      if (session.state !== 'failed' || this.#startedAt !== undefined) return
       this.#hasFailed = true
       warn(`this process ends with code 1: ${explain(session.endReason)}`)
       this.start()
-    })
+    }
+    session.on('state', stopIfFailed)
+    void Promise.resolve().then(stopIfFailed)
   }
 
   start(): void {
@@ -150,9 +155,7 @@ export class Shutdown {
     tolerateUncaughtErrors(this.#fail)
     tolerateBrokenOutput()
     if (this.#worker) outlivePrimary(this.#worker)
-    // A primary reports this itself, and knows whether another worker will save.
-    if (replicasToSave().size > 0 && supervision() === undefined)
-      process.on('exit', onExitBeforeSave)
+    if (replicasToSave().size > 0) process.on('exit', onExitBeforeSave)
     // Without this timer, Node could exit with 0 between two steps.
     setInterval(() => undefined, CLEANUP_MS_MIN)
     void this.#run()

@@ -440,6 +440,7 @@ test.serial('an exit before the last save is a failure, and one after it is none
   const ends = []
   for (const exit of [
     "gracefulShutdown(saved); process.on('SIGTERM', () => process.exit(0))",
+    "process.on('SIGTERM', () => process.exit(0)); gracefulShutdown(saved)",
     'gracefulShutdown(saved, { cleanup: () => process.exit(0), timeout: 100_000 })',
   ]) {
     const { child } = await start(
@@ -451,5 +452,19 @@ test.serial('an exit before the last save is a failure, and one after it is none
     )
     ends.push(await stop(child))
   }
-  t.deepEqual(ends, [[1, 'unsaved'], [0]])
+  t.deepEqual(ends, [[1, 'unsaved'], [1, 'unsaved'], [0]])
+})
+
+test.serial('a replica that has failed before the call shuts the process down too', async (t) => {
+  const { child } = await start(
+    t,
+    `const threads = []
+    process.on('worker', (thread) => threads.push(thread))
+    const failing = await open({ dir: './failing', onError: () => {} })
+    const server = await listen(createServer())
+    await Promise.all(threads.map((thread) => thread.terminate()))
+    while (failing.zk.state !== 'failed') await delay(10)
+    gracefulShutdown(failing, { server })`,
+  )
+  t.is((await child.end()).code, 1)
 })
