@@ -198,5 +198,5 @@ test('a client downloads only a few MiB ahead of the item that it lists', async 
   let [bytes, bytesMax] = [0, 0]
   machine.onWrite = (direction, { length }) => void (bytes += direction === 'down' ? length : 0)
   for await (const _ of queue.list('waiting')) [bytes, bytesMax] = [0, Math.max(bytes, bytesMax)]
-  t.true(bytesMax > 1_000_000 && bytesMax < 6_000_000, `${bytesMax} bytes`)
+  t.true(bytesMax > 1_000_000 && bytesMax < 4_500_000, `${bytesMax} bytes`)
 })
