@@ -13,7 +13,6 @@ import type { Coordinator } from '../../app/session/coordinator.js'
 import { OpenQueue } from '../../recipes/queue/stored/open-queue.js'
 import { fetchQueueNames } from '../../recipes/queue/stored/worker-format.js'
 import { changeAll, removeCommand, retryCommand } from '../../recipes/queue/bulk-changes.js'
-import type { BulkOptions } from '../../recipes/queue/bulk-changes.js'
 import type { QueueCounts, QueueState } from '../../recipes/queue/listed-item.js'
 import { fetchPages, scan } from '../../recipes/queue/listing.js'
 import type { JobFilter } from '../../recipes/queue/listing.js'
@@ -321,7 +320,9 @@ function identityOf({ path, createdAt, name }: Job): string {
   return `${path} ${createdAt?.getTime()} ${JSON.stringify(name)}`
 }
 
-function among(chosen: ReadonlyMap<string, unknown> | undefined): BulkOptions['filter'] {
+function among(
+  chosen: ReadonlyMap<string, unknown> | undefined,
+): ((job: Job) => boolean) | undefined {
   return chosen && ((job) => chosen.has(identityOf(job)))
 }
 
