@@ -5,7 +5,7 @@
  * (topic-messages.ts). The subscriber with the oldest registration deletes old kept writes.
  */
 import { codeOf } from '../../core/base/kind.js'
-import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
+import { joinPath, parentOf } from '../../core/protocol/path.js'
 import { INTERRUPTED, ignore } from '../../app/api/ignored-errors.js'
 import { op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
@@ -29,6 +29,8 @@ export class TopicRegistration {
   readonly #session: Coordinator
   readonly #path: string
   #ownPath: string | undefined
+  /** A registration that is older than this one. While it exists, the others need not be read. */
+  #olderPath: string | undefined
   /**
    * The newest kept write, and when this process first saw it. Ages are measured from there,
    * because the server's clock may differ.
@@ -78,7 +80,7 @@ export class TopicRegistration {
   async remove(): Promise<void> {
     let kept: string[] = []
     try {
-      const isLast = this.#registrations().every(({ path }) => path === this.#ownPath)
+      const isLast = this.#findOther(Infinity) === undefined
       if (isLast) kept = this.#kept().map(({ path }) => path)
     } catch (error) {
       // A subscriber that may no longer read must still unregister, or publishers would keep their
@@ -93,7 +95,7 @@ export class TopicRegistration {
    * registration.
    */
   async sweep(): Promise<void> {
-    if (this.#registrations()[0]?.path !== this.#ownPath) return
+    if (!this.#isOldest()) return
     const kept = this.#kept()
     const newest = kept.at(-1)?.stat
     if (newest === undefined) return
@@ -128,19 +130,34 @@ export class TopicRegistration {
     }
   }
 
-  #registrations(): Child[] {
-    return this.#children(subscribersPath(this.#path))
+  #isOldest(): boolean {
+    const own = this.#czxidOf(this.#ownPath)
+    if (own === Infinity || this.#czxidOf(this.#olderPath) < own) return false
+    this.#olderPath = this.#findOther(own)
+    return this.#olderPath === undefined
   }
 
-  #kept(): Child[] {
-    return this.#children(this.#path).filter(({ path }) => isKept(nameOf(path)))
-  }
-
-  /** Returns the children, oldest first. */
-  #children(parent: string): Child[] {
-    const session = this.#session
-    const children = childrenOf(session, parent).flatMap((name) => {
+  /** Returns the path of any other registration that was created before that zxid. */
+  #findOther(beforeZxid: number): string | undefined {
+    const parent = subscribersPath(this.#path)
+    for (const name of childrenOf(this.#session, parent)) {
       const path = joinPath(parent, name)
+      if (path !== this.#ownPath && this.#czxidOf(path) < beforeZxid) return path
+    }
+    return undefined
+  }
+
+  /** Returns `Infinity` if there is no such znode. */
+  #czxidOf(path: string | undefined): number {
+    return path === undefined ? Infinity : (this.#session.local.existsSync(path)?.czxid ?? Infinity)
+  }
+
+  /** Returns the kept writes, oldest first. */
+  #kept(): Child[] {
+    const session = this.#session
+    const names = childrenOf(session, this.#path).filter((name) => isKept(name))
+    const children = names.flatMap((name) => {
+      const path = joinPath(this.#path, name)
       const stat = session.local.existsSync(path)
       return stat === null ? [] : { path, stat }
     })
