@@ -20,8 +20,11 @@ import { isGone, orphansOf } from './working/owners.js'
  */
 const PAGE_SIZE_MIN = 50
 const PAGE_SIZE_MAX = 1000
-/** A client must download a page within the timeout, and its other answers wait behind it. */
-const PAGE_BYTES_MAX = 4 * 1024 * 1024
+/**
+ * A client must download a page within the timeout. But with a lower limit, a list whose order
+ * mixes large segments downloads each of them many times.
+ */
+const PAGE_BYTES_MAX = 16 * 1024 * 1024
 
 export type ListedState = QueueState | 'completed'
 export type Listed = ListedItem | CompletedItem

@@ -187,16 +187,16 @@ test('a client lists a long queue in few requests', async (t) => {
   t.true(requests < 40, `${requests} requests`)
 })
 
-test('a client downloads only a few MiB ahead of the item that it lists', async (t) => {
+test('a client downloads at most 16 MiB ahead of the item that it lists', async (t) => {
   const { machine, client, other } = await simulated(t, { size: 1 })
   // Each listed job shares its segment with the large value of a delayed one.
   const [near, large] = [queueOf(other), Buffer.alloc(100_000)]
-  for (let at = 0; at < 150; at++)
+  for (let at = 0; at < 350; at++)
     await Promise.all([near.put(String(at)), near.put(large, { delay: HOUR_MS })])
   const queue = queueOf(client)
   await queue.counts()
   let [bytes, bytesMax] = [0, 0]
   machine.onWrite = (direction, { length }) => void (bytes += direction === 'down' ? length : 0)
   for await (const _ of queue.list('waiting')) [bytes, bytesMax] = [0, Math.max(bytes, bytesMax)]
-  t.true(bytesMax > 1_000_000 && bytesMax < 4_500_000, `${bytesMax} bytes`)
+  t.true(bytesMax > 1_000_000 && bytesMax < 17_500_000, `${bytesMax} bytes`)
 })
