@@ -15,7 +15,7 @@ const STATE_LIMIT_BYTES_MIN = 2 ** 20
  * the application uses.
  */
 const HEAP_SHARE = 0.9
-const HEAP_SHARE_MIN = 0.4
+const HEAP_SHARE_MIN = 0.6
 /**
  * At this share the heap is about 98 % full. Stored keys may fill it that far, and must still load.
  */
@@ -41,17 +41,27 @@ export class HeapBudget {
   #otherBytes: readonly number[] = []
   #isMeasuring = false
 
-  bytesFor({ scope: { state } }: Coordinator): number {
+  bytesFor(session: Coordinator): number {
+    return Math.max(this.spareBytesFor(session), this.leastBytesFor(session), 1)
+  }
+
+  /** The part of the heap's share that the application does not use. It can be negative. */
+  spareBytesFor({ scope: { state } }: Coordinator): number {
     const { heapBytes, heapRoomBytes } = state
     if (heapBytes === Infinity) return Infinity
-    const otherBytes = this.#measured(state) ?? heapBytes - heapRoomBytes
-    return Math.max(HEAP_SHARE * heapBytes - otherBytes, HEAP_SHARE_MIN * heapRoomBytes, 1)
+    return HEAP_SHARE * heapBytes - (this.#measured(state) ?? heapBytes - heapRoomBytes)
+  }
+
+  /** The minimum budget, which applies however much the application uses. */
+  leastBytesFor({ scope }: Coordinator): number {
+    return HEAP_SHARE_MIN * scope.state.heapRoomBytes
   }
 
   /** True if the process would soon run out of heap after allocating `moreBytes`. */
   isOverflowing({ scope: { state } }: Coordinator, moreBytes: number): boolean {
-    const otherBytes = this.#measured(state) ?? 0
-    return this.usedBytes + otherBytes + moreBytes > HEAP_SHARE_MAX * state.heapBytes
+    const { heapBytes, heapRoomBytes } = state
+    const freeBytes = HEAP_SHARE_MAX * heapBytes - (this.#measured(state) ?? 0)
+    return this.usedBytes + moreBytes > Math.max(freeBytes, HEAP_SHARE_MIN * heapRoomBytes)
   }
 
   /**

@@ -299,7 +299,7 @@ test('a value without a JSON text is refused with the cause, and other errors pa
     t.throws(() => throwing(error), { is: error })
 })
 
-test('the heap budget is 90 % minus the lower of the last two measurements, and at least 40 %', (t) => {
+test('the heap budget is 90 % minus the lower of the last two measurements, and at least 60 %', (t) => {
   const { session, scope } = new ScriptedSession()
   const asked: ((liveBytes: number) => void)[] = []
   const state = { heapBytes: 1000, heapRoomBytes: 800, measureHeap: asked.push.bind(asked) }
@@ -309,7 +309,7 @@ test('the heap budget is 90 % minus the lower of the last two measurements, and 
   for (const [otherBytes, bytes, mostBytes] of [
     [300, 600, 950],
     [900, 600, 950],
-    [900, 320, 350],
+    [900, 480, 480],
     [-50, 900, 1250],
   ] as const) {
     t.is(asked.length, 1)

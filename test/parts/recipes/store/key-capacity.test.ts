@@ -3,6 +3,7 @@ import test from 'ava'
 import { StateBudget, heapBudget } from '../../../../lib/recipes/common/budgets.js'
 import { KeyCapacity } from '../../../../lib/recipes/store/key-capacity.js'
 import type { Command } from '../../../../lib/recipes/store/key-commands.js'
+import { KeyShare, Pool } from '../../../../lib/recipes/store/key-shares.js'
 import { KeyTable } from '../../../../lib/recipes/store/key-table.js'
 import { fakeSession, warningsOf } from '../fake-session.js'
 import type { FakeSession } from '../fake-session.js'
@@ -59,6 +60,7 @@ function withCapacity(
   const budget = roomBytes ? heapBudget : StateBudget.of(session)
   const { usedBytes } = budget
   budget.usedBytes = othersBytes
+  session.context.of(Pool).takenBytes = roomBytes ? 0 : 2 * othersBytes
   try {
     return warningsOf(() => use(capacity, session))
   } finally {
@@ -72,21 +74,22 @@ test('a set is full at the size that its kind, its budget and the other sets all
     // A fifth of the state, and then four fifths of what is free.
     [{}, 600_000, 600_000, 600_000],
     [{ othersBytes: 700_000 }, 400_000, 280_000, 400_000],
-    // The reserve is 150 KB, and all sets together end at 2.4 MB.
-    [{ othersBytes: 1_100_000 }, 80_000, 43_750, 80_000],
-    [{ othersBytes: 1_200_000 }, 65_536, 18_750, 75_000],
-    [{ othersBytes: 1_280_000 }, 65_536, 1, 70_000],
-    [{ othersBytes: 2_390_000 }, 10_000, 1, 65_536],
-    // The heap's budget is 3.6 MB, and its reserve 450 KB.
+    // The minimum sizes.
+    [{ othersBytes: 1_100_000 }, 80_000, 37_500, 80_000],
+    [{ othersBytes: 1_150_000 }, 65_536, 12_500, 75_000],
+    [{ othersBytes: 1_200_000 }, 65_536, 4096, 75_000],
+    [{ othersBytes: 1_349_000 }, 65_536, 1000, 75_000],
+    [{ othersBytes: 1_600_000 }, 16_384, 1, 65_536],
+    [{ othersBytes: 1_790_000 }, 10_000, 1, 65_536],
+    // The heap's budget is 3.6 MB, its pool 2.4 MB, and its hard limit 4.4 MB.
     [{ roomBytes: 4e6 }, 2_880_000, 2_520_000, 2_880_000],
-    [{ roomBytes: 4e6, othersBytes: 1e6 }, 2_080_000, 1_720_000, 2_080_000],
-    [{ roomBytes: 4e6, othersBytes: 3_400_000 }, 160_000, 106_250, 225_000],
-    [{ roomBytes: 4e6, othersBytes: 3_520_000 }, 76_250, 76_250, 225_000],
-    [{ roomBytes: 4e6, othersBytes: 3_900_000 }, 65_536, 1, 150_000],
-    [{ roomBytes: 4e6, othersBytes: 3_970_000 }, 30_000, 1, 80_000],
+    [{ roomBytes: 4e6, othersBytes: 1e6 }, 1_950_000, 1_720_000, 1_950_000],
+    [{ roomBytes: 4e6, othersBytes: 2e6 }, 1_600_000, 1_600_000, 1_600_000],
+    [{ roomBytes: 4e6, othersBytes: 4_100_000 }, 200_000, 200_000, 225_000],
+    [{ roomBytes: 4e6, othersBytes: 4_250_000 }, 100_000, 100_000, 150_000],
+    [{ roomBytes: 4e6, othersBytes: 4_370_000 }, 30_000, 20_000, 65_536],
     [{ roomBytes: 4e6, othersBytes: 4_500_000 }, 1, 1, 65_536],
-    // The heap's minimum budget, here 200 KB.
-    [{ roomBytes: 500_000 }, 160_000, 140_000, 160_000],
+    [{ roomBytes: 500_000, othersBytes: 187_500 }, 100_000, 100_000, 100_000],
   ]
   for (const [setting, ...limits] of rows) {
     for (const [at, kind] of (['store', 'cache', 'limits'] as const).entries()) {
@@ -114,7 +117,7 @@ test('a refusal names the fuller memory, and the size and limit of the set', (t)
       `0.5 MiB of the state; their limit is 400000 bytes${state}`,
     ],
     [
-      { othersBytes: 2_400_000 },
+      { othersBytes: 2e6 },
       { bytes: 5 },
       `5 bytes of the state; other stores have taken the rest${state}`,
     ],
@@ -158,9 +161,9 @@ test('a set warns at 80 % and at its first refusal, and again after it was below
 test('the values of a full set may grow only within its reserve', (t) => {
   const rows: [Setting, keyof KeyTable, refusedAt: number][] = [
     [{}, 'bytes', 675_000],
-    [{ othersBytes: 1_200_000 }, 'bytes', 150_000],
-    [{ othersBytes: 1_600_000 }, 'bytes', 73_727],
-    [{ roomBytes: 4e6 }, 'heapBytes', 4_050_000],
+    [{ othersBytes: 1_200_000 }, 'bytes', 333_334],
+    [{ othersBytes: 1_600_000 }, 'bytes', 18_431],
+    [{ roomBytes: 4e6 }, 'heapBytes', 4_400_000],
   ]
   for (const [setting, size, refusedAt] of rows)
     for (const bytes of [refusedAt - 1, refusedAt])
@@ -204,7 +207,7 @@ test('an eviction frees at most twice what its batch adds, down to 99 % of the l
       [{ kind: 'limits' }, 200, [set('100', 5957)], undefined],
       [{ kind: 'limits' }, 300, [set('100', 5957)], 296],
       // In the heap, a new key counts as if it had an expiry, so one more is evicted.
-      [{ roomBytes: 4e6, othersBytes: 3_425_000 }, 50, added(5), 44],
+      [{ roomBytes: 4e6, othersBytes: 4_250_000 }, 50, added(5), 44],
     ]
   for (const [at, [setting, keys, commands, fitting, inFlight = 0]] of rows.entries())
     withCapacity({ kind: 'cache', ...setting }, (capacity) => {
@@ -234,19 +237,6 @@ test('a growing set overflows the heap, with a margin for the others, unless it 
       grow()
       t.is(heapBudget.usedBytes, othersBytes)
     })
-})
-
-test('stored keys load up to two thirds of the heap, however large the application is', (t) => {
-  withCapacity({ roomBytes: 4e6 }, (capacity, { scope }) => {
-    const measureHeap = (report: (bytes: number) => void): void =>
-      report(heapBudget.usedBytes + 4e6)
-    Object.assign(scope.state, { measureHeap })
-    capacity.count(sized({ heapBytes: 2_700_000 }))
-    t.throws(() => capacity.count(sized({ heapBytes: 2_700_001 })), { code: 'QUOTA_EXCEEDED' })
-    // Below a tenth of the heap, the thread's budget forgets its measurements.
-    capacity.count(sized({ heapBytes: 0 }))
-    capacity.refusals()
-  })
 })
 
 test('keys are refused before their Map doubles in a full heap', (t) => {
@@ -313,4 +303,38 @@ test('idle compactions wait while those of live sessions take over a 16th of the
       t.true(capacity.mayCompact)
     }
   })
+})
+
+test('a set is assured of two thirds of what the others leave of the pool', (t) => {
+  const pool = new Pool()
+  const [first, second] = [new KeyShare(pool), new KeyShare(pool)]
+  const assured = (share: KeyShare, freeBytes = Infinity): number[] =>
+    [false, true].map((evicts) => share.assuredBytes(4800, evicts, freeBytes))
+  first.count(600, 4800, false, 600)
+  t.deepEqual(
+    [assured(first), assured(first, 900)],
+    [
+      [1600, 1600],
+      [600, 600],
+    ],
+  )
+  t.deepEqual(
+    [assured(second), assured(second, 450)],
+    [
+      [2400, 1800],
+      [300, 150],
+    ],
+  )
+  t.deepEqual([first.owedBytes(4800, false), second.owedBytes(4800, true)], [2200, 2400])
+  first.count(9000, 4800, false)
+  second.count(9000, 4800, true)
+  first.count(9000, 4800, false)
+  t.deepEqual(
+    [pool.takenBytes, pool.nonEvictingBytes, first.owedBytes(4800, false)],
+    [3500, 3200, 1900],
+  )
+  second.count(0, 4800, true)
+  pool.takenBytes = 5250
+  t.deepEqual([assured(second)[1], second.owedBytes(1600, false)], [150, 0])
+  t.is(second.assuredBytes(Infinity, false, 1), Infinity)
 })

@@ -382,20 +382,20 @@ test.serial('a key can be deleted from a cache that overflows the heap', async (
 
 for (const appMib of [0.2, 2.4, 4, 6]) {
   test.serial(
-    `beside an application of ${appMib} MiB, each flooded store leaves room for the next`,
+    `beside an application of ${appMib} MiB, each flooded store leaves the next its assured size`,
     async (t) => {
       const { session } = await start(t, 'replica')
       const state = limitHeap(session, 8 * MIB).scope.core.localState
       state.measureHeap = (report) => report(heapBudget.usedBytes + appMib * MIB)
       const before = heapBudget.usedBytes
+      // The pool has room for so many of these keys, each with its margin.
+      const keysInPool = (0.6 * state.heapRoomBytes) / 334
       const stores: Store[] = []
-      // Each key takes 262 bytes.
-      const keysInBudget = (Math.max(0.9 * 8 - appMib, 0.4 * 8) * MIB) / 262
-      for (const [at, share] of [3 / 4, 1 / 10, 1 / 50, 1 / 200, 1 / 200, 1 / 200].entries()) {
+      for (const [at, share] of [2 / 3, 2 / 9, 2 / 27, 1 / 16, 1 / 16, 0].entries()) {
         const evict = at >= 3
         const store = new Store(session, `/${at}`, { evict })
         await flood((key) => store.set(key, 'x'.repeat(100)), evict ? 2000 : 50_000)
-        t.true(store.size > share * keysInBudget, `${store.size} keys in store ${at}`)
+        t.true(store.size > 0.85 * share * keysInPool, `${store.size} keys in store ${at}`)
         stores.push(store)
       }
       const usedMib = (heapBudget.usedBytes - before) / MIB
