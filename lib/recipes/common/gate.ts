@@ -46,6 +46,12 @@ export class Gate {
     return this.mustWait(key) ? this.#wait(key, undefined, signal, run) : run()
   }
 
+  /** Resolves when the earlier holders have ended. Unlike `ALL_KEYS`, it delays no later call. */
+  passed(): Promise<unknown> {
+    const keys = [...this.#held.keys()]
+    return Promise.all(keys.map((key) => this.pass(key, undefined, async () => undefined)))
+  }
+
   /** Holds the key while `run` runs. Consecutive calls of one mode run together. */
   hold<T>(
     key: string,

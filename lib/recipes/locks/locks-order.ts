@@ -8,7 +8,7 @@
  */
 import { INTERRUPTED, ignoring } from '../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import { ALL_KEYS, Gate } from '../common/gate.js'
+import { Gate } from '../common/gate.js'
 import { whenEntered } from '../common/new-wait-queues.js'
 import { perPath } from '../common/per-path.js'
 
@@ -63,9 +63,7 @@ export function trackWithdrawal(session: Coordinator, path: string): void {
  * to wait for.
  */
 export function whenSent(session: Coordinator, path: string): Promise<unknown> | undefined {
-  const passed = perPath(session, Gate)
-    .get(path)
-    ?.pass(ALL_KEYS, undefined, async () => undefined)
+  const passed = perPath(session, Gate).get(path)?.passed()
   const withdrawn = perPath(session, Withdrawal).get(path)?.ended
   if (passed === undefined && withdrawn === undefined) return whenEntered(session)
   return Promise.all([passed, withdrawn]).then(() => whenEntered(session))

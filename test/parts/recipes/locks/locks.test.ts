@@ -107,3 +107,16 @@ test('a drain waits for running and waiting requests; a close rejects them witho
   t.is(await codeOf(locks.request('b', forever)), 'SESSION_CLOSED')
   t.is(await codeOf(locks.query()), 'SESSION_CLOSED')
 })
+
+test('a query that waits for one name delays no request for another', async (t) => {
+  const { sessions } = await scene(t)
+  const locks = new Locks(sessions[1], '/locks')
+  await locks.request('first', () => undefined)
+  const granted: string[] = []
+  await Promise.all([
+    locks.request('a', { ifAvailable: true }, () => granted.push('a')),
+    locks.query(),
+    locks.request('b', () => granted.push('b')),
+  ])
+  t.deepEqual(granted, ['b', 'a'])
+})
