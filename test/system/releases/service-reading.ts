@@ -185,8 +185,14 @@ async function run({ version }: Release, queue: Recipes.Queue, count: number): P
   const ended = consuming.catch(
     (error: unknown) => void (stop.signal.aborted || runs.push({ error })),
   )
-  const deaths = async (): Promise<string[]> =>
-    isPoison ? (await queue.deadLetters()).map(({ error }) => /\d+/.exec(error)?.[0] ?? error) : []
+  const deaths = async (): Promise<string[]> => {
+    if (!isPoison) return []
+    const errors = (await queue.deadLetters()).map(({ error }) => error)
+    // Its crash has interrupted other jobs too, so it backs off if their records are there.
+    if (isSince(version, '0.10.0'))
+      for await (const { error = '' } of queue.list('delayed')) errors.push(error)
+    return errors.map((error) => /\d+/.exec(error)?.[0] ?? error)
+  }
   const isDone = async (): Promise<boolean> => runs.length + (await deaths()).length >= count
   await eventually(`the jobs of ${queue.path} have run`, isDone, WAIT_MS)
   if (runs.at(-1)?.error) throw runs.at(-1)!.error
