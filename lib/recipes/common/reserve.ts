@@ -17,8 +17,8 @@ const log = new Log('session')
  * The space that a write may use if it does not fit otherwise:
  *
  * - `temporary`: the reserve of a full state.
- * - `persistent`: only the part of that reserve for persistent znodes (`REPLACING_RESERVE_BYTES`). So
- *   the write never takes the space of locks.
+ * - `persistent`: only the part of that reserve for persistent znodes (`REPLACING_RESERVE_BYTES`).
+ *   So the write never takes the space of locks.
  * - `quota`: the reserve of a full state, and that of a hard quota
  *   (core/protocol/quota-reserve.ts). Both are larger for a queue's log
  *   (core/tree/leader/queue-space.ts). This is only for writes without which a queue cannot drain,
