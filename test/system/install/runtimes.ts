@@ -118,6 +118,8 @@ async function checkMixed(dir: string, node: string): Promise<void> {
 }
 
 async function runManual(dir: string, runtime: Runtime): Promise<string> {
+  // `open` refuses a new ./data below a project that has one.
+  rmSync(join(dir, 'data'), { recursive: true, force: true })
   for (const shown of [...MANUAL_PROGRAMS, ...RECIPE_PROGRAMS]) {
     const { title, code, prints } = shown
     const file = RECIPE_PROGRAMS.includes(shown) ? 'try.mts' : 'try.mjs'
