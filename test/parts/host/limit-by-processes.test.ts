@@ -15,7 +15,7 @@ function limitOf(totalBytes: number, processes: number, copies = 2 * processes):
 test('each number of processes in 1 GiB gives a fixed limit', (t) => {
   t.deepEqual(
     [1, 2, 3, 4, 8, 16].map((processes) => Math.floor(limitOf(1024 * MIB, processes) / MIB)),
-    [422, 166, 83, 59, 22, 8],
+    [386, 142, 72, 49, 14, 8],
   )
 })
 

@@ -1,4 +1,4 @@
-/** The limits on the state and on messages. Stored data must still fit, so they must not fall. */
+/** The limits on the state and on messages. A limit that falls needs a row in the changelog. */
 import test from 'ava'
 import { fittingBytes } from '../../../lib/shell/host/memory-limit.js'
 import { rewriteBytesMax } from '../../../lib/shell/jute/large-messages.js'
@@ -8,13 +8,14 @@ const MIB = 2 ** 20
 
 test('the memory, the heap, the processes and the kind of state give fixed limits', (t) => {
   for (const [totalMib, heapMib, processes, copies, dataShare, rowShare, limitMib] of [
-    [512, 256, 1, 2, 0, 0, 123],
-    [512, 256, 1, 2, 1, 0, 166],
-    [512, 256, 1, 2, 0, 1, 147],
-    [1024, 512, 4, 8, 0.5, 0, 54],
+    [512, 256, 1, 2, 0, 0, 96],
+    [512, 256, 1, 2, 1, 0, 130],
+    [512, 256, 1, 2, 0, 1, 115],
+    [512, 256, 3, 6, 1, 0, 24],
+    [1024, 512, 4, 8, 0.5, 0, 45],
     [8192, 256, 1, 2, 0, 0, 256],
     [8192, 256, 1, 2, 0.5, 0, 512],
-    [8192, 4096, 3, 6, 1, 0, 1275],
+    [8192, 4096, 3, 6, 1, 0, 1255],
     [65536, 65536, 1, 2, 0, 0, 9216],
     [256, 128, 20, 40, 1, 0, 8],
   ] as const) {

@@ -22,9 +22,9 @@ const DATA = { bytes: 1000, dataBytes: 950 }
 const ZNODES = { bytes: 1000, dataBytes: 0 }
 const CONTAINER = { totalBytes: 512 * MIB, heapBytes: 200 * MIB, processes: 1, copies: 2 }
 
-test('the default limit uses most of a container, and its processes share it', (t) => {
+test('the default limit fills half of a container with its two copies, and processes share it', (t) => {
   const alone = fittingBytes(CONTAINER, DATA)
-  t.true(alone > 150 * MIB && alone < 170 * MIB)
+  t.true(alone > 120 * MIB && alone < 140 * MIB)
   t.true(fittingBytes(CONTAINER, ZNODES) < alone)
   t.true(fittingBytes({ ...CONTAINER, processes: 3, copies: 6 }, DATA) < alone / 3)
   t.is(fittingBytes({ ...CONTAINER, processes: 20, copies: 40 }, DATA), STATE_BYTES_DEFAULT_MIN)
@@ -105,7 +105,7 @@ where(spawnSync('unshare', ['--map-root-user', '--mount', 'true']).status === 0)
   'a worker leaves room for a reload, and opens data that is above its limit',
   async (t) => {
     t.timeout(180_000)
-    const [dir, wrapper] = [temporaryDirectory(t), onSmallMachine(160, temporaryDirectory(t))]
+    const [dir, wrapper] = [temporaryDirectory(t), onSmallMachine(192, temporaryDirectory(t))]
     const alone = await Remote.join(t, { dir }, { wrapper })
     await alone.call('create', '/data', '')
     await alone.call('createMany', '/data', 0, 12, 900_000)
