@@ -46,7 +46,7 @@ export class Gate {
     return this.mustWait(key) ? this.#wait(key, undefined, signal, run) : run()
   }
 
-  /** Resolves when the earlier holders have ended. Unlike `ALL_KEYS`, it delays no later call. */
+  /** Resolves when the earlier holders have ended. Unlike `ALL_KEYS`, it delays no other key. */
   passed(): Promise<unknown> {
     const keys = [...this.#held.keys()]
     return Promise.all(keys.map((key) => this.pass(key, undefined, async () => undefined)))
