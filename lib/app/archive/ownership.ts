@@ -182,7 +182,11 @@ export class Ownership {
    * this cluster id.
    */
   #isBehind({ files }: Listing, generation: number, known: ArchivingState): boolean {
-    if (generation > (known.generation ?? Infinity) && generation !== this.#claimed) return true
+    // If that claim has failed, another copy may have made it, and written files since.
+    const isOwnClaim =
+      generation === this.#claimed &&
+      files.every((file) => file.generation !== generation || file.kind === 'claim')
+    if (generation > (known.generation ?? Infinity) && !isOwnClaim) return true
     const leadership = this.#leadership
     if (leadership === undefined) return false
     // Another process of this directory may have made the first comparison with the archive, and

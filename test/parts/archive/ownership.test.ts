@@ -339,3 +339,28 @@ test('a shutdown that interrupts a claim does not take its directory for an olde
   t.deepEqual(new Listing([...site.stored.keys()]).kept, [])
   t.true(site.newest.includes('second'))
 })
+
+test('a process whose claim has failed keeps the backup of a copy that has claimed instead', async (t) => {
+  const site = new Site()
+  const original = await new Machine(site).run(true, 'first')
+  const copy = new Machine(site, original)
+  const claim = site.stored.get('00000001.claim')!
+  site.stored.set('00000001.claim', claim.replace('"format":2', '"format":1'))
+  const { files } = site
+  const create = files.create.bind(files)
+  await new Promise<void>((resolve) => {
+    files.create = () => {
+      resolve()
+      return Promise.reject(new Error('unavailable'))
+    }
+    original.disk.zxid += 1000
+    original.start(true).tick()
+  })
+  files.create = create
+  site.running.delete(original)
+  await copy.run(true, 'of the copy')
+  await original.stop()
+  t.true(
+    site.newest.includes('of the copy') || new Listing([...site.stored.keys()]).kept.length > 0,
+  )
+})
