@@ -180,7 +180,8 @@ export class Dispatcher implements Holder, QueueListener {
           this.#restsUntil - this.session.clock.mono(),
           (mayHaveFree && this.#contention?.restMs()) || 0,
         )
-        if (restMs > 0) nextAt = now + restMs
+        // A tiny rest would be lost in the sum, and the timer would fire forever in virtual time.
+        if (restMs > 0) nextAt = now + Math.max(restMs, 1)
         else if (mayHaveFree && !hasMore) withoutContext(() => void this.#take())
         else nextAt = hasMore ? now : order.nextAt
       })
