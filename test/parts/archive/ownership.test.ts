@@ -360,7 +360,6 @@ test('a process whose claim has failed keeps the backup of a copy that has claim
   site.running.delete(original)
   await copy.run(true, 'of the copy')
   await original.stop()
-  t.true(
-    site.newest.includes('of the copy') || new Listing([...site.stored.keys()]).kept.length > 0,
-  )
+  const kept = new Listing([...site.stored.keys()]).kept
+  t.regex(kept.map((name) => site.stored.get(name)).join(), /of the copy/)
 })
