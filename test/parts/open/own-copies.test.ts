@@ -150,3 +150,23 @@ inBoth(test, "a member's metadata can be changed, and stored by update", async (
   t.deepEqual((await group.ready()).members.get('a')!.metadata, { items: ['tea', 'milk'] })
   t.deepEqual(lengths, [3, 3])
 })
+
+test.serial('a long string is decoded once for each write, and an object each time', async (t) => {
+  const { one, two } = await services(t, 'replicas')
+  const [store, parse] = [one.store('s'), JSON.parse]
+  let parsed: string[] = []
+  t.teardown(() => void (JSON.parse = parse))
+  JSON.parse = (text: string) => parsed.push(text) && parse(text)
+  const page = '<p class="a">tea</p>\n'.repeat(100)
+  for (const [value, decodings] of [
+    [page, 1],
+    [`${page}!`, 1],
+    [{ page }, 3],
+    ['short', 3],
+  ] as const) {
+    await two.store('s').set('k', value)
+    parsed = []
+    for (const _ of [1, 2, 3]) t.deepEqual(await store.get('k'), value)
+    t.is(parsed.filter((text) => text === JSON.stringify(value)).length, decodings)
+  }
+})
