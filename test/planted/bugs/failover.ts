@@ -15,7 +15,7 @@ export const FAILOVER: readonly Bug[] = [
           fault: 'all disks are slow',
           fsyncMs: 3500,
         },
-        seed: 2,
+        seed: 3,
       },
     ],
   },

@@ -134,7 +134,7 @@ export const RECIPES: readonly Bug[] = [
     edits: [
       ['recipes/groups/barrier.js', 'await this.#session.patient.sync(this.path, options);', ''],
     ],
-    checks: [{ kind: 'recipe', name: 'barrier', seed: 1 }],
+    checks: [{ kind: 'recipe', name: 'barrier', seed: 4 }],
   },
   {
     name: 'one-missing',
@@ -213,7 +213,7 @@ export const RECIPES: readonly Bug[] = [
         '() => Promise.resolve(), sending',
       ],
     ],
-    checks: [{ kind: 'recipe', name: 'store-model', seed: 1 }],
+    checks: [{ kind: 'recipe', name: 'store-model', seed: 3 }],
   },
   {
     name: 'points-judged-by-memory',

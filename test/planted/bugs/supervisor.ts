@@ -44,7 +44,7 @@ export const SUPERVISOR: readonly Bug[] = [
         'if (!change.overtakenBy && machine.release() !== release)',
       ],
     ],
-    checks: [{ kind: 'supervisor', invariant: 'release', seed: 5 }],
+    checks: [{ kind: 'supervisor', invariant: 'release', seed: 6 }],
   },
   {
     name: 'silent-program-reloaded',
