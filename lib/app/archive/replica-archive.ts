@@ -39,6 +39,7 @@ import { FileCalls } from './file-calls.js'
 import { Founder } from './founder.js'
 import type { Download } from './founder.js'
 import { writeLastBackup } from './last-backup.js'
+import { LeaderCheck } from './leader-check.js'
 import { MovingDirectory } from './moving-directory.js'
 import { ownDirectory } from './own-directory.js'
 import { Ownership } from './ownership.js'
@@ -82,6 +83,7 @@ export class ReplicaArchive {
   readonly #running = new AbortController()
   readonly #saver: Saver
   readonly #founder: Founder
+  readonly #leaderCheck: LeaderCheck
   /** Identifies the leadership and the voters that were last passed to `#ownership`. */
   #leadershipKey = ''
   /** The last status in which a leader served this process. */
@@ -124,6 +126,10 @@ export class ReplicaArchive {
         await use({ clusterId, zxid, upload: (name) => env.files.upload(name, file) })
       }),
     )
+    this.#leaderCheck = new LeaderCheck(this.#dir, env.clock, {
+      fetchReport: () => this.fetchReport(),
+      onFailure: (reason) => this.#saver.countFailure(reason),
+    })
   }
 
   readonly ask = async (isFirst: boolean): Promise<ArchiveAnswer> => {
@@ -225,6 +231,7 @@ export class ReplicaArchive {
     const hasDatabase = existsSync(join(this.#dir.path, `${id}.db`))
     if (established) this.#onServed(status, hasDatabase)
     this.#saver.tick(leads ? { clusterId, zxid } : undefined)
+    this.#leaderCheck.tick(established && !leads ? status : undefined)
     if (hasDatabase) this.#publication.publish(status, this.#saver.report())
     if (status.error === undefined)
       this.#timer = systemClock.setTimer(TICK_MS, () => this.follow(statusNow))
@@ -259,6 +266,7 @@ export class ReplicaArchive {
     if (status.clusterId !== '' && status.lastZxid > 0) this.#served = status
     systemClock.clearTimer(this.#timer)
     this.#saver.tick(undefined)
+    this.#leaderCheck.tick(undefined)
     this.#running.abort()
   }
 

@@ -85,6 +85,15 @@ export class Saver {
     }
   }
 
+  /** Adds a failure to the metrics, and warns unless this process has done so recently. */
+  countFailure(reason: string): void {
+    const { clock, warn } = this.#env
+    this.#failures += 1
+    if (clock.mono() - this.#warnedAt < WARN_AGAIN_MS) return
+    this.#warnedAt = clock.mono()
+    warn(`the service goes on, but cannot save to its archive: ${reason}`)
+  }
+
   /** Returns `undefined` unless this process runs the leader. */
   report(): ArchiveReport | undefined {
     if (this.#times === undefined) return undefined
@@ -310,7 +319,6 @@ export class Saver {
   }
 
   #onFailure(task: 'beat' | 'save', error: unknown): void {
-    const { clock, warn } = this.#env
     if (log.isEnabled && this.#failing[task] !== reasonOf(error)) {
       // A refusal names only ensembles and files.
       const reason = error instanceof TakeoverRefusal ? error.message : errorName(error)
@@ -319,10 +327,7 @@ export class Saver {
     // Losing the leadership interrupts a save. That is no failure, because the next leader repeats
     // the save.
     if (this.#times === undefined || this.#hasStopped) return
-    this.#failures += 1
     this.#failing[task] = reasonOf(error)
-    if (clock.mono() - this.#warnedAt < WARN_AGAIN_MS) return
-    this.#warnedAt = clock.mono()
-    warn(`the service goes on, but cannot save to its archive: ${reasonOf(error)}`)
+    this.countFailure(reasonOf(error))
   }
 }

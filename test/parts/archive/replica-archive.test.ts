@@ -415,3 +415,71 @@ test.serial(
     t.deepEqual([await archiveReportOf(replica), fake.timers.size], [own, 0])
   },
 )
+
+/** Follows the leader 2. Its report file is `world.reportFile`, so nothing waits for a disk. */
+function followerWith(t: ExecutionContext, ids: readonly number[], more: object = {}) {
+  const member = memberWith(t, ids)
+  const world = { status: statusWith(more), reportFile: '' }
+  t.teardown(syncBuiltinESMExports)
+  replace(t, promises, 'readFile', async () => world.reportFile)
+  syncBuiltinESMExports()
+  member.archive.follow(() => world.status)
+  const failuresAfter = async (seconds: number): Promise<unknown> => {
+    await member.fake.advance(1000 * seconds)
+    return member.archive.metrics()['archiveFailures']
+  }
+  return { ...member, world, failuresAfter }
+}
+
+test.serial(
+  'voters, and observers in its directory, report a leader that saves nothing',
+  async (t) => {
+    for (const [ids, more, checks] of [
+      [[1], {}, true],
+      [[2, 4], { id: 4 }, true],
+      [[4], { id: 4, adopted: [3] }, true],
+      [[4], { id: 4 }, false],
+      [[1], { established: false }, false],
+    ] as const) {
+      const { fake, end, failuresAfter } = followerWith(t, ids, more)
+      t.deepEqual(
+        [await failuresAfter(299), await failuresAfter(1), await failuresAfter(300)],
+        checks ? [0, 1, 2] : [0, 0, 0],
+      )
+      t.is(fake.warnings.length, checks ? 1 : 0)
+      if (checks) t.regex(fake.warnings[0]!, /cannot save .* no backup.*`archive`.* member 2$/)
+      await end({ voters: [] })
+    }
+  },
+)
+
+test.serial(
+  'a leader is not reported if it saves, reports, is new, or is no longer followed',
+  async (t) => {
+    const { fake, stored, bucket, world, end, failuresAfter } = followerWith(t, [1])
+    const claim = { format: 2, service: '', clusterId: OWN, epoch: 0 }
+    stored.set('00000001.claim', Buffer.from(JSON.stringify(claim)))
+    const save = (ageMs: number) =>
+      stored.set(file(1, 5, 'backup', Date.now() - ageMs), Buffer.of())
+    save(400_000)
+    t.is(await failuresAfter(300), 1)
+    t.regex(fake.warnings[0]!, /the leader has written nothing there for 4\d\d s/)
+
+    world.reportFile = JSON.stringify({
+      clusterId: OWN,
+      leader: 2,
+      at: Date.now(),
+      report: { kept: [] },
+    })
+    t.is(await failuresAfter(500), 1)
+    world.status = statusWith({ leader: 3 })
+    t.deepEqual([await failuresAfter(299), await failuresAfter(2)], [1, 2])
+    save(0)
+    t.is(await failuresAfter(300), 2)
+
+    bucket.list = () => NEVER
+    await failuresAfter(300)
+    await end({ voters: [] })
+    t.is(await failuresAfter(20), 2)
+  },
+)
