@@ -170,3 +170,14 @@ test.serial('a long string is decoded once for each write, and an object each ti
     t.is(parsed.filter((text) => text === JSON.stringify(value)).length, decodings)
   }
 })
+
+test('a read without `validate` does not make another store validate again', async (t) => {
+  const { zk } = await services(t, 'replicas')
+  let calls = 0
+  const plain = new Store(zk, '/s')
+  const checked = new Store(zk, '/s', { validate: schema((value) => ++calls && value) })
+  const page = 'tea'.repeat(1000)
+  await plain.set('k', page)
+  for (const _ of [1, 2, 3]) t.deepEqual([plain.get('k'), checked.get('k')], [page, page])
+  t.is(calls, 1)
+})

@@ -281,6 +281,7 @@ test('decoded values take the free heap, between a 32nd and a sixth of the budge
       const table = Object.assign(tableOf(1, 1), { heapBytes })
       const row = table.rows.get('100')!
       capacity.count(table)
+      t.is(capacity.hasSpareHeap, bytesMax === 600_000)
       capacity.onDecoded(1e6)
       row.decoded = { value: 1, by: undefined }
       capacity.onDecoded(Math.floor((bytesMax - 2 * 96) / 4))
