@@ -1,36 +1,37 @@
 /**
  * Notices a leader that saves nothing. Only the leader's process saves, and if it lacks the option
- * `archive`, it cannot know that it should. So the processes that have the option check on it.
+ * `archive`, it cannot know that it should. So the processes that have the option check that the
+ * heartbeats in the archive keep changing. That compares no clocks.
  */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { HOST_FAULTS, ignoring } from '../api/ignored-errors.js'
+import { ignoring } from '../api/ignored-errors.js'
 import type { Status } from '../session/handle.js'
 import type { ArchiveEnv } from './archive-env.js'
 import { readArchiveReport } from './archive-report.js'
-import type { ArchiveReport } from './archive-report.js'
+import { Listing } from './listing.js'
 import type { DirectoryRef } from './moving-directory.js'
 
-/** Longer than a report stays valid, so that the report of an earlier process does not count. */
 const CHECK_MS = 300_000
 
-interface Checker {
-  /** Builds a report from a listing of the archive. Never rejects. */
-  fetchReport(): Promise<ArchiveReport>
-  onFailure(reason: string): void
+interface WatchedLeader {
+  readonly leader: number | undefined
+  /** The monotonic time of the next check. */
+  nextAt: number
+  /** The names of the heartbeats at the last listing. */
+  heartbeats?: string
 }
 
 export class LeaderCheck {
   readonly #dir: DirectoryRef
-  readonly #clock: ArchiveEnv['clock']
-  readonly #checker: Checker
-  /** The present leader, and the monotonic time of its next check. */
-  #watched: { readonly leader: number | undefined; nextAt: number } | undefined
+  readonly #env: ArchiveEnv
+  readonly #onFailure: (reason: string) => void
+  #watched: WatchedLeader | undefined
 
-  constructor(dir: DirectoryRef, clock: ArchiveEnv['clock'], checker: Checker) {
+  constructor(dir: DirectoryRef, env: ArchiveEnv, onFailure: (reason: string) => void) {
     this.#dir = dir
-    this.#clock = clock
-    this.#checker = checker
+    this.#env = env
+    this.#onFailure = onFailure
   }
 
   /**
@@ -39,27 +40,29 @@ export class LeaderCheck {
    */
   tick(status: Status | undefined): void {
     if (status === undefined) return (this.#watched = undefined)
-    const [{ leader }, now] = [status, this.#clock.mono()]
+    const [{ leader }, now] = [status, this.#env.clock.mono()]
     if (this.#watched === undefined || this.#watched.leader !== leader)
       this.#watched = { leader, nextAt: now + CHECK_MS }
     if (now < this.#watched.nextAt) return
     this.#watched.nextAt = now + CHECK_MS
-    this.#check(status).catch(ignoring('check that the leader saves', HOST_FAULTS))
+    // A failed listing shows nothing about the leader, and the next check lists again.
+    this.#check(this.#watched, status).catch(ignoring('check that the leader saves'))
   }
 
-  async #check(status: Status): Promise<void> {
-    const [watched, { id, adopted, voters, leader }] = [this.#watched, status]
+  async #check(watched: WatchedLeader, status: Status): Promise<void> {
+    const { id, adopted, voters, leader } = status
     // Listing a directory archive starts a child process, so the observers of a distant leader
     // leave the check to the voters.
     const votes = [id, ...adopted].some((each) => voters.includes(each))
     if (!votes && !existsSync(join(this.#dir.path, `${leader}.db`))) return
     // A leader that has written a report has the option, and counts its own failures.
     if ((await readArchiveReport(this.#dir.path, status)) !== undefined) return
-    if (watched !== this.#watched) return
-    const { lastBackup, failure } = await this.#checker.fetchReport()
-    if (watched !== this.#watched || (lastBackup !== undefined && failure === undefined)) return
-    this.#checker.onFailure(
-      `${failure ?? 'it has no backup'}. Check that all processes have the same option \`archive\`, above all that of the leader, member ${leader}`,
-    )
+    const { files } = new Listing(await this.#env.files.list())
+    const heartbeats = files.flatMap(({ kind, name }) => (kind === 'alive' ? name : [])).join()
+    if (watched === this.#watched && heartbeats === watched.heartbeats)
+      this.#onFailure(
+        `the leader, member ${leader}, has written nothing there for at least ${CHECK_MS / 60_000} minutes. Check that its process has the same option \`archive\` as this one`,
+      )
+    watched.heartbeats = heartbeats
   }
 }

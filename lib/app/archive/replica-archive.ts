@@ -126,10 +126,9 @@ export class ReplicaArchive {
         await use({ clusterId, zxid, upload: (name) => env.files.upload(name, file) })
       }),
     )
-    this.#leaderCheck = new LeaderCheck(this.#dir, env.clock, {
-      fetchReport: () => this.fetchReport(),
-      onFailure: (reason) => this.#saver.countFailure(reason),
-    })
+    this.#leaderCheck = new LeaderCheck(this.#dir, env, (reason) =>
+      this.#saver.countFailure(reason),
+    )
   }
 
   readonly ask = async (isFirst: boolean): Promise<ArchiveAnswer> => {

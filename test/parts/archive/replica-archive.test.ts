@@ -15,6 +15,7 @@ import { join } from 'node:path'
 import threads from 'node:worker_threads'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
+import { Deferred } from '../../../lib/app/api/deferred.js'
 import {
   archiveReportOf,
   bindArchiveReport,
@@ -33,7 +34,7 @@ import { bindView } from '../../../lib/app/view/gateway-sessions.js'
 import { isLocked, SlotLock } from '../../../lib/shell/storage/slot-lock.js'
 import { eventually, rootPath, temporaryDirectory } from '../../support.js'
 import { onUnix } from '../../systems.js'
-import { file, MemoryArchive, OWN } from './memory-archive.js'
+import { file, MemoryArchive, OWN, START } from './memory-archive.js'
 
 const STORED = rootPath('test/system/releases/stored/0.6.0')
 const INSTANCE = { ensemble: { kind: 'instance', service: 'shop' } }
@@ -431,55 +432,57 @@ function followerWith(t: ExecutionContext, ids: readonly number[], more: object 
   return { ...member, world, failuresAfter }
 }
 
-test.serial(
-  'voters, and observers in its directory, report a leader that saves nothing',
-  async (t) => {
-    for (const [ids, more, checks] of [
-      [[1], {}, true],
-      [[2, 4], { id: 4 }, true],
-      [[4], { id: 4, adopted: [3] }, true],
-      [[4], { id: 4 }, false],
-      [[1], { established: false }, false],
-    ] as const) {
-      const { fake, end, failuresAfter } = followerWith(t, ids, more)
-      t.deepEqual(
-        [await failuresAfter(299), await failuresAfter(1), await failuresAfter(300)],
-        checks ? [0, 1, 2] : [0, 0, 0],
-      )
-      t.is(fake.warnings.length, checks ? 1 : 0)
-      if (checks) t.regex(fake.warnings[0]!, /cannot save .* no backup.*`archive`.* member 2$/)
-      await end({ voters: [] })
-    }
-  },
-)
-
-test.serial(
-  'a leader is not reported if it saves, reports, is new, or is no longer followed',
-  async (t) => {
-    const { fake, stored, bucket, world, end, failuresAfter } = followerWith(t, [1])
-    const claim = { format: 2, service: '', clusterId: OWN, epoch: 0 }
-    stored.set('00000001.claim', Buffer.from(JSON.stringify(claim)))
-    const save = (ageMs: number) =>
-      stored.set(file(1, 5, 'backup', Date.now() - ageMs), Buffer.of())
-    save(400_000)
-    t.is(await failuresAfter(300), 1)
-    t.regex(fake.warnings[0]!, /the leader has written nothing there for 4\d\d s/)
-
-    world.reportFile = JSON.stringify({
-      clusterId: OWN,
-      leader: 2,
-      at: Date.now(),
-      report: { kept: [] },
-    })
-    t.is(await failuresAfter(500), 1)
-    world.status = statusWith({ leader: 3 })
-    t.deepEqual([await failuresAfter(299), await failuresAfter(2)], [1, 2])
-    save(0)
-    t.is(await failuresAfter(300), 2)
-
-    bucket.list = () => NEVER
-    await failuresAfter(300)
+test.serial('voters, and observers in its directory, report a silent leader', async (t) => {
+  for (const [ids, more, checks] of [
+    [[1], {}, true],
+    [[2, 4], { id: 4 }, true],
+    [[4], { id: 4, adopted: [3] }, true],
+    [[4], { id: 4 }, false],
+    [[1], { established: false }, false],
+  ] as const) {
+    const { fake, end, failuresAfter } = followerWith(t, ids, more)
+    t.deepEqual(
+      [await failuresAfter(599), await failuresAfter(1), await failuresAfter(300)],
+      checks ? [0, 1, 2] : [0, 0, 0],
+    )
+    t.is(fake.warnings.length, checks ? 1 : 0)
+    if (checks)
+      t.regex(fake.warnings[0]!, /cannot save .* member 2, has written nothing.*`archive`/)
     await end({ voters: [] })
-    t.is(await failuresAfter(20), 2)
-  },
-)
+  }
+})
+
+test.serial('a leader with heartbeats is not reported, whatever the clocks say', async (t) => {
+  const { stored, end, failuresAfter } = followerWith(t, [1])
+  for (const time of [1, 2, 3]) {
+    stored.set(file(1, 5, 'alive', START + time), Buffer.of())
+    t.is(await failuresAfter(300), 0)
+  }
+  t.is(await failuresAfter(300), 1)
+  await end({ voters: [] })
+})
+
+test.serial('a leader is not reported if it reports itself, or is new', async (t) => {
+  const { world, end, failuresAfter } = followerWith(t, [1])
+  const report = { clusterId: OWN, leader: 2, at: Date.now(), report: { kept: [] } }
+  world.reportFile = JSON.stringify(report)
+  t.is(await failuresAfter(800), 0)
+  world.status = statusWith({ leader: 3 })
+  t.deepEqual([await failuresAfter(599), await failuresAfter(2)], [0, 1])
+  await end({ voters: [] })
+})
+
+test.serial('a listing that fails, or outlasts the leadership, reports no leader', async (t) => {
+  const { bucket, world, end, failuresAfter } = followerWith(t, [1])
+  t.is(await failuresAfter(300), 0)
+  bucket.list = () => Promise.reject(new Error('503'))
+  t.is(await failuresAfter(600), 0)
+  const listing = new Deferred<string[]>()
+  bucket.list = () => listing.promise
+  await failuresAfter(300)
+  world.status = statusWith({ leader: 3 })
+  await failuresAfter(1)
+  listing.resolve([])
+  t.is(await failuresAfter(1), 0)
+  await end({ voters: [] })
+})
