@@ -1,7 +1,7 @@
 /**
- * Notices a leader that saves nothing. Only the leader's process saves, and if it lacks the option
- * `archive`, it cannot know that it should. So the processes that have the option check that the
- * heartbeats in the archive keep changing. That compares no clocks.
+ * Notices a leader that saves nothing. Only the leader's process makes the regular backups, and
+ * without the option `archive` it cannot know that it should. So the processes that have the option
+ * check that the heartbeats in the archive keep changing. That compares no clocks.
  */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
@@ -61,7 +61,7 @@ export class LeaderCheck {
     const heartbeats = files.flatMap(({ kind, name }) => (kind === 'alive' ? name : [])).join()
     if (watched === this.#watched && heartbeats === watched.heartbeats)
       this.#onFailure(
-        `the leader, member ${leader}, has written nothing there for at least ${CHECK_MS / 60_000} minutes. Check that its process has the same option \`archive\` as this one`,
+        `the leader, member ${leader}, has written nothing there for at least ${CHECK_MS / 60_000} minutes. Check that its process has the option \`archive\`, sees the same files there as this one, and reports no failure itself`,
       )
     watched.heartbeats = heartbeats
   }
